@@ -281,7 +281,7 @@ class _Collection(_Named[T]):
             new = await self._db._runtime.resolve(change(old.instance() if old else cast(T, stored)))
             if new is None:
                 raise TypeError("The function of update() must return the new document.")
-            return old.updated(new) if old else _GivenDocument(self._db, self._rules, new, id).fields
+            return await old.updated(self.name, new) if old else _GivenDocument(self._db, self._rules, new, id).fields
 
         send = functools.partial(self._put, id, self._url(id, where, **options))
         return await self._write_if_unchanged(id, where, prepare, send, {}, False, change)

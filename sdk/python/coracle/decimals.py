@@ -1,5 +1,5 @@
-"""Chooses the form of each Decimal in a patch of a table. A table gets a number, unless it takes only text there.
-Any other collection gets the value as it was given."""
+"""Chooses the form of each Decimal in a patch or a dict. It becomes a number, so that sums and ranges find it, unless
+the collection's schema takes only text there."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class _PatchDecimal(NamedTuple):
     text: str
     may_be_text: bool  # The model can read it from text.
 
-    def in_table(self, as_text: Container[_PatchDecimal]) -> str | Decimal:
+    def stored_form(self, as_text: Container[_PatchDecimal]) -> str | Decimal:
         return self.text if self in as_text else Decimal(self.text)
 
 
@@ -41,19 +41,19 @@ class _TableBody:
 
     def __init__(self) -> None:
         self.decimals: list[_PatchDecimal] = []
-        self.template = ""
+        self.templates: dict[bool, str] = {}  # by whether the collection is a table
 
     def placeholder(self, decimal: _PatchDecimal, _: object) -> str:
         self.decimals.append(decimal)
         return f"{_PLACEHOLDER}{len(self.decimals) - 1}"
 
-    def text(self, as_text: Container[_PatchDecimal]) -> str:
-        forms = [_stringify(decimal.in_table(as_text)) for decimal in self.decimals]
-        return re.sub(f'"{_PLACEHOLDER}([0-9]+)"', lambda found: forms[int(found[1])], self.template)
+    def text(self, as_text: Container[_PatchDecimal], is_table: bool) -> str:
+        forms = [_stringify(decimal.stored_form(as_text)) for decimal in self.decimals]
+        return re.sub(f'"{_PLACEHOLDER}([0-9]+)"', lambda found: forms[int(found[1])], self.templates[is_table])
 
 
 async def _decimals_as_text(db: _Cluster, collection: str, decimals: Sequence[_PatchDecimal]) -> set[_PatchDecimal]:
-    """Returns those for which a table takes text and no number."""
+    """Returns those for which the schema takes text and no number."""
     def as_text(schema: object) -> set[_PatchDecimal]:
         return {
             each for each in set(decimals)
@@ -62,13 +62,15 @@ async def _decimals_as_text(db: _Cluster, collection: str, decimals: Sequence[_P
         }
 
     kinds, decimals = db._schema_kinds, [each for each in decimals if each.may_be_text]
-    if not decimals or kinds.of(collection) != "table":
+    if not decimals or not (kinds.of(collection) or collection in kinds.with_schema):
         return set()
     schema = kinds.table_schemas.get(collection)
     # Text needs a current schema, since another program may just have migrated the table to numbers.
     if collection not in kinds.table_schemas or (schema is not None and as_text(schema)):
         schema = await kinds.load_table_schema(db, collection)
-    return await _without_sums(db, collection, decimals) if schema is None else as_text(schema)
+    if schema is None:
+        return await _without_sums(db, collection, decimals) if kinds.of(collection) else set()
+    return as_text(schema)
 
 
 async def _without_sums(db: _Cluster, collection: str, decimals: Sequence[_PatchDecimal]) -> set[_PatchDecimal]:

@@ -177,6 +177,8 @@ class _Import:
             given.fields = dict(timeless)
         if rules.model and not (is_dependent and self._existing == "merge"):
             await given.ask_table(self._collection, provisional, checks_extra=number == 0)  # It adds the same to each.
+        elif rules.model:
+            await given.ask_for_decimals(self._collection)
 
         body = given.fields if is_dependent else _without_unset_timestamps(type(document), given.body(provisional))
         # With a key, the node makes the id, unless the model may derive a value from it.

@@ -14,7 +14,7 @@ from .decimals import _decimals_as_text, _PatchDecimal
 from .dumps import _dump_in_patch
 from .errors import Conflict, Document, _error_of_problem
 from .field_rules import _FieldRules, _rules_of
-from .layouts import _ABSENT
+from .layouts import _ABSENT, _Layout, _layout_of
 from .model_writes import _GivenDocument, _StoredDocument
 from .names import _require_known_fields, _require_stored_names, _value_paths
 from .patch_values import (
@@ -118,7 +118,8 @@ def _checked_patch(
 def _merged_dict(db: _Cluster, rules: _FieldRules, id: str, stored: Document | None, given: _GivenDocument) -> Document:
     """Returns the result of a dict in a merging add_all()."""
     apply = _applier(db, _EncodedPatch(_with_nulls(rules.model, given.fields)))
-    return _StoredDocument(db, rules, id, stored, given.completed).patched(apply) or apply(stored or {"id": id})
+    old = _StoredDocument(db, rules, id, stored, given.completed)
+    return old.patched(apply, given.text_fields) or apply(stored or {"id": id})
 
 
 def _patch_between(db: _Cluster, stored: Document, document: Document) -> list[Document]:
@@ -130,14 +131,17 @@ def _patch_between(db: _Cluster, stored: Document, document: Document) -> list[D
 def _encode_patch(
     db: _Cluster, collection: object, changes: object, as_text: Container[_PatchDecimal] = ()
 ) -> _CollectionPatch:
-    is_table = db._schema_kinds.of(_collection_name(collection)) == "table"
-    return _CollectionPatch(
-        db, _rules_of(collection), changes, is_table, lambda each, given: each.in_table(as_text) if is_table else given
-    )
+    def form(decimal: _PatchDecimal, given: object) -> object:
+        # A validator that gets the raw value may expect the text. Only a table needs the number.
+        layout = functools.reduce(_Layout.child, decimal.steps, _layout_of(rules.model))
+        return given if "raw validator" in layout.deep_traits and not is_table else decimal.stored_form(as_text)
+
+    rules, is_table = _rules_of(collection), db._schema_kinds.of(_collection_name(collection)) == "table"
+    return _CollectionPatch(db, rules, changes, is_table, form)
 
 
 async def _prepare_patch(db: _Cluster, collection: object, changes: object, creates: bool = False) -> _CollectionPatch:
-    """With a model, a table needs fewer removals, and its own form of Decimals."""
+    """With a model, a table needs fewer removals, and a schema may need Decimals as text."""
     model, name = _rules_of(collection).model, _collection_name(collection)
     if model is None:
         return _encode_patch(db, collection, changes)

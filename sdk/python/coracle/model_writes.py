@@ -11,7 +11,7 @@ _StoredDocument make the result, and is sent on condition that the document is u
 2. The program's changes are applied. All other values stay as they are stored, also those that no instance shows.
 3. The fields of the option `masked` get their stored values, and those of `derived` the validators' values. A new value
    must not be a mask.
-4. The model reads the result, which may raise. Missing fields get their defaults.
+4. The model reads the result, which may raise. New values get their types' forms, and missing fields their defaults.
 5. The write is refused if a validator changes a field that neither option names.
 
 The client never guesses in step 5. A validator that sets a status looks like one that hides a phone number.
@@ -23,13 +23,16 @@ from __future__ import annotations
 import copy
 import functools
 import json
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
 from contextlib import suppress
+from decimal import Decimal
 from typing import Any, cast
 
 from .arguments import _name
 from .clock import _new_id
 from .cluster import _Cluster
+from .conversions import _Conversion
+from .decimals import _decimals_as_text, _PatchDecimal
 from .derived import _with_computed, _with_derived
 from .dumps import _direct_dump, _dump_document, _exact_dump
 from .errors import Document, _is_from_signal
@@ -44,8 +47,8 @@ from .merges import _given_fields, _is_unset, _Merge
 from .models import _Path
 from .names import _require_stored_names, _value_paths
 from .patch_bases import _patched_as_read, _require_same_elements
-from .places import _altered_paths, _attempt, _places_of_fields, _with_declared_types
-from .preview import _is_equal
+from .patch_values import _decimal_texts_in
+from .places import _altered_paths, _attempt, _place_at, _places_of_fields
 from .queries import _document_path
 from .replays import _completed_document
 from .round_trips import _dump_and_misreads, _facts_of, _Misread, _raise_misread
@@ -65,6 +68,7 @@ class _GivenDocument:
         self._db, self._rules, self._model = db, rules, rules.model
         self._document, self.is_instance = document, type(document) is self._model
         self.completed: Document = {}  # The table's defaults, if the model needs them to read the document.
+        self.text_fields: set[_Path] = set()  # The schema takes the Decimals of these fields only as text.
         self._excluded: Document = {}  # The values that the program has given to fields which no dump has.
         self._unset_columns: list[str] = []  # SQLModel's excluded columns, if the program has given them no value
         self._serialized: dict[_Path, _Serialized] = {}
@@ -103,18 +107,35 @@ class _GivenDocument:
             self._serialized = _serialized_values(rules, document, self.fields)
 
     def needs_table(self, id: object, checks_extra: bool = True) -> bool:
-        """Tells whether the fields that a table adds may decide if the model can read the document. The model may
-        require them, or forbid them."""
+        """Tells whether body() must come after ask_table()."""
         if self._model is None or self._exact is not None:
             return False
+        return bool(self._decimal_texts) or self._needs_additions(id, checks_extra)
+
+    @functools.cached_property
+    def _decimal_texts(self) -> list[_PatchDecimal]:
+        return [] if self.is_instance else _decimal_texts_in(self._model, self.fields)
+
+    def _needs_additions(self, id: object, checks_extra: bool) -> bool:
+        """Tells whether the fields that a table adds may decide if the model can read the document. The model may
+        require them, or forbid them."""
         if checks_extra and _layout_of(self._model).forbids_extra:
             return True
         if self.is_instance:
             return False
         return _attempt(_StoredDocument(self._db, self._rules, id).read, self.fields) is _ABSENT
 
+    async def ask_for_decimals(self, collection: str) -> None:
+        if self._decimal_texts:
+            await self._db._schema_kinds.load(self._db, {collection})
+            texts = await _decimals_as_text(self._db, collection, self._decimal_texts)
+            self.text_fields = {_rule_path(self._model, each.steps) for each in texts}
+
     async def ask_table(self, collection: str, id: object, checks_extra: bool = True) -> None:
-        if not self.needs_table(id, checks_extra):
+        if self._model is None or self._exact is not None:
+            return
+        await self.ask_for_decimals(collection)
+        if not self._needs_additions(id, checks_extra):
             return
         await self._db._schema_kinds.load(self._db, {collection})
         if self._db._schema_kinds.of(collection) == "table":
@@ -150,7 +171,7 @@ class _GivenDocument:
         stored.require_excluded(self._excluded)
         fields = stored.without_serializers(stored.with_columns(fields, self._unset_columns), self._serialized)
         try:
-            document = stored.replaced(fields, instance)
+            document = stored.replaced(fields, instance, self.text_fields)
         except (TypeError, ValueError):
             if self._misreads:  # The client's own forms have caused the error.
                 _raise_misread(self._misreads[0])
@@ -320,20 +341,19 @@ class _StoredDocument:
 
     # ---- The kinds of writes
 
-    def replaced(self, fields: Document, instance: object) -> Document:
+    def replaced(self, fields: Document, instance: object, text_fields: Container[_Path]) -> Document:
         old = self._in_current_format()
-        if not old:
-            return self._checked({}, fields, fields, instance, fills_none=True)
-        document = _merge_edits(self._layout, old, self._before.dump, fields)
-        return self._checked(old, document, fields, instance, fills_none=True)
+        document = _merge_edits(self._layout, old, self._before.dump, fields) if old else fields
+        return self._checked(old, document, fields, instance, text_fields, fills_none=True)
 
-    def updated(self, new: object) -> Document:
+    async def updated(self, collection: str, new: object) -> Document:
         """Takes the result of the function that has got instance()."""
         given = _GivenDocument(self._db, self._rules, new, self._id)
         if given.is_exact(None) and self.has_written_form:
             return {**self._stored, **given.fields}
         for name in _fields_with_default_now(type(new)):  # As in SQL, an update gives no default.
             given.fields.setdefault(name, None)
+        await given.ask_for_decimals(collection)
         return given.written_over(self, given.fields, new)
 
     def merged(self, merge: _Merge) -> Document:
@@ -341,24 +361,33 @@ class _StoredDocument:
         dump = self._before.dump
         return merge.into(dump, self._in_current_format(), _Merge(self._before.instance, dump).classes)
 
-    def patched(self, apply: Callable[[Document], Document]) -> Document | None:
+    def patched(
+        self, apply: Callable[[Document], Document], text_fields: Container[_Path] | None = None
+    ) -> Document | None:
         """`apply` returns a patched copy of a document. Returns the document to store, or None if that is just what the
-        patch makes of the stored one."""
+        patch makes of the stored one. Without `text_fields`, the patch has given its Decimals their forms already."""
         old, stored = self._in_current_format(), self._stored or {"id": self._id}
         result = _patched_as_read(self._model, old or stored, apply, is_new=not old)
         if old and self._before.instance is not None:
             shown = {**self._json(self._before.dump), "id": self._id}
             _require_same_elements(self._model, old, result, shown, _attempt(apply, shown))
-        document = self._checked(old, result, result, result, fills_none=False)
+        document = self._checked(old, result, result, result, text_fields, fills_none=False)
         as_sent = _attempt(apply, stored)
-        return None if document == as_sent and _is_equal(document, as_sent) else document  # With ==, True equals 1.
+        is_same = document == as_sent and _stringify(document) == _stringify(as_sent)  # With ==, True and 1.0 equal 1.
+        return None if is_same else document
 
     # ---- The result
 
     def _checked(
-        self, old: Document, document: Document, given: Document, instance: object, fills_none: bool
+        self, old: Document, document: Document, given: Document, instance: object,
+        text_fields: Container[_Path] | None, fills_none: bool,
     ) -> Document:
         """`document` is `old` after the program's changes, which has meant it to read as `given`."""
+        def stays_text(path: _Path) -> bool:
+            if text_fields is None:
+                return _place_at(self._model, path).only_type() is Decimal
+            return _rule_path(self._model, path) in text_fields
+
         if old and (self._rules.masked or self._before.hidden):
             hidden = _HiddenValues(self._rules, old, self._before, instance, given, self._shown, self._json)
             document = hidden.restore(document)
@@ -376,7 +405,7 @@ class _StoredDocument:
         # A default that is not stored would be missing for filters, or differ from read to read.
         dump = self._dump(found)
         if not _is_spelt_alike(document, dump):
-            document = _with_declared_types(self._model, document, old, dump)
+            document = _Conversion(self._model, self._json, stays_text).of(document, old, dump)
         complete = self._with_defaults(document, dump, fills_none)
         if compares:
             shown = self._json(dump if complete == document else self._dump(self._read_or_explain(complete)))

@@ -9,6 +9,7 @@ from __future__ import annotations
 import dataclasses
 import functools
 import json
+import re
 import sys
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -16,20 +17,23 @@ from decimal import Decimal, InvalidOperation
 from typing import Any, get_args, get_origin
 
 from .cluster import _Cluster
+from .conversions import _is_stored_alike
 from .decimals import _ARRAY_END, _PatchDecimal
 from .defaults import _stored_result
 from .errors import Document
 from .hidden import _leaves
 from .layouts import _ABSENT, _layout_of, _value_at
 from .loading import _ARRAYS
-from .models import _SCALARS, _dump_model, _is_model, _with_own_forms
+from .models import _SCALARS, _dump_model, _is_model, _Path, _with_own_forms
 from .names import _steps
 from .patch_bases import _default_at, _fields_with_parts
 from .patches import _PLAIN_TYPES, set_to
-from .places import _attempt, _is_converted, _places_of_fields, _type_reader, _TypedPlace
+from .places import _attempt, _place_at, _places_of_fields, _type_reader, _TypedPlace
 from .values import _THROUGH_JSON, _Change, _kind_of, _stringify
 
 _ConvertValue = Callable[[_TypedPlace, Any], Any]
+
+_is_number_text = re.compile(r"[-+.\deE]+").fullmatch
 
 
 def _map_patch(model: Any, changes: object, written: _ConvertValue, compared: _ConvertValue | None = None) -> Any:
@@ -98,6 +102,15 @@ def _decimals_in(model: Any, changes: object) -> list[_PatchDecimal]:
     if not _layout_of(model).dumps_directly:  # Such a model has no Decimals.
         _with_stored_forms(model, changes, lambda decimal, _: decimals.append(decimal))
     return decimals
+
+
+def _decimal_texts_in(model: Any, document: Document) -> list[_PatchDecimal]:
+    """Returns the Decimals that a whole document has as text."""
+    def is_decimal(path: _Path, text: str) -> bool:
+        return bool(_is_number_text(text)) and _is_stored_decimal(_place_at(model, path), text)
+
+    texts = [] if _layout_of(model).dumps_directly else [x for x in _leaves(document, ()) if isinstance(x[1], str)]
+    return [_PatchDecimal(tuple(map(str, path)), text, True) for path, text in texts if is_decimal(path, text)]
 
 
 def _is_stored_decimal(place: _TypedPlace, value: str | Decimal) -> bool:
@@ -207,12 +220,21 @@ def _value_fits(db: _Cluster, place: _TypedPlace, value: object) -> bool:
         return True
 
     def keeps_types() -> bool:
-        given = _THROUGH_JSON[db._time_format](value)
+        through_json = _THROUGH_JSON[db._time_format]
+        given = through_json(value)
         read = _type_reader(place.owner, place.hint)(given)
         if repr(read) == repr(given):  # With ==, True would equal 1.
             return True
         dump = _dump_model(read)
-        return not any(_is_converted(leaf, _value_at(dump, path)) for path, leaf in _leaves(given, ()))
+        if isinstance(read, (set, frozenset)):
+            return sorted(map(repr, through_json(dump))) == sorted(map(repr, given))
+        pairs = [(path, leaf, _value_at(dump, path)) for path, leaf in _leaves(given, ())]
+        return all(
+            # An empty object may get defaults. A Decimal in a patch has got its form already.
+            form is _ABSENT or isinstance(leaf, (dict, list)) or _is_stored_alike(leaf, form, through_json)
+            or (isinstance(form, Decimal) and functools.reduce(_TypedPlace.child, path, place).only_type() is Decimal)
+            for path, leaf, form in pairs
+        )
 
     return _attempt(keeps_types) is True
 

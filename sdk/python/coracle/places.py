@@ -12,14 +12,12 @@ from typing import Any, NamedTuple, Optional, get_args, get_origin
 
 from .defaults import _DeclaredField
 from .errors import _is_from_signal
-from .layouts import _ABSENT, _known_hints, _Layout, _layout_of, _value_at
+from .layouts import _ABSENT, _known_hints, _Layout, _layout_of
 from .loading import _ARRAYS, _UNIONS, _load_value, _resolve
 from .models import _SCALARS, _is_model, _key_text, _Path
 from .patches import _field_name
 from .preview import _is_equal
 from .unread import _described_fields
-
-_JSON_TYPES = {str: "string", datetime: "string", int: "number", float: "number", bool: "boolean"}
 
 
 class _TypedPlace(NamedTuple):
@@ -92,13 +90,18 @@ def _declared_field(model: Any, name: str, stored: str) -> _DeclaredField:
 
 
 @functools.lru_cache(maxsize=1024)
+def _list_adapter(owner: Any, hint: Any) -> Any:
+    """Takes a model of pydantic 2. In a list, even a model takes its owner's configuration."""
+    return sys.modules["pydantic"].TypeAdapter(list[hint], config=owner.model_config)
+
+
+@functools.lru_cache(maxsize=1024)
 def _type_reader(owner: Any, hint: Any) -> Callable[[Any], object]:
     """Returns a function that reads a value of the type, without the owner's validators."""
     if dataclasses.is_dataclass(owner):
         return functools.partial(_load_value, hint)
     if hasattr(owner, "model_validate"):
-        # In a list, even a model takes its owner's configuration.
-        adapter = sys.modules["pydantic"].TypeAdapter(list[hint], config=owner.model_config)
+        adapter = _list_adapter(owner, hint)
         return lambda value: adapter.validate_python([value], strict=False)[0]
     field_class = type(next(iter(owner.__fields__.values())))
     field = field_class(name="value", type_=hint, class_validators=None, model_config=owner.__config__)
@@ -140,34 +143,6 @@ def _altered_paths(model: Any, stored: Any, shown: Any) -> list[_Path]:
             yield path
 
     return list(visit(_layout_of(model), stored, shown, ()))
-
-
-def _is_converted(given: object, read: object) -> bool:
-    """Tells whether a read has given a single value another type of JSON, as when it makes 5 of "5". A Decimal does not
-    count, since a table may need it as text."""
-    old, new = _JSON_TYPES.get(type(given)), _JSON_TYPES.get(type(read))
-    return bool(old and new) and old != new
-
-
-def _with_declared_types(model: Any, document: Any, old: Any, dump: Any, path: _Path = ()) -> Any:
-    """Gives each new value the type of its field, since filters would miss it otherwise. `dump` is that of a read."""
-    def child(step: Any) -> Any:
-        value, read = document[step], _value_at(dump, (step,))
-        if not (isinstance(value, (dict, list)) or _is_converted(value, read)):
-            return value
-        return _with_declared_types(model, value, _value_at(old, (step,)), read, (*path, step))
-
-    if isinstance(document, dict) and isinstance(dump, dict):
-        return {name: child(name) for name in document}
-    if isinstance(document, list) and isinstance(dump, list) and len(document) == len(dump):
-        return list(map(child, range(len(document))))
-    if not _is_converted(document, dump) or _is_equal(document, old) or path in (("id",), ("_id",)):
-        return document
-
-    # The dump may also have a value of a validator or a serializer.
-    place = _place_at(model, path)
-    read = _attempt(lambda: _type_reader(place.owner, place.only_type())(document))
-    return dump if read == dump and not _is_converted(read, dump) else document
 
 
 def _place_at(model: Any, path: _Path) -> _TypedPlace:

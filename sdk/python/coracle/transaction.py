@@ -550,12 +550,13 @@ class _Transaction:
             self._unchecked.append((_collection_name(collection), id, patch, options.get("filter", _NO_WHERE)))
 
     def _note_table_form(self, collection: _Source, changes: Patch) -> None:
-        """patch() cannot wait to learn whether the collection is a table, which has its own form of Decimals."""
+        """patch() cannot wait to learn whether the collection's schema needs Decimals as text."""
         rules = _rules_of(collection)
         if rules.model and _decimals_in(rules.model, changes):
             table_body = _TableBody()
-            body = _CollectionPatch(self._db, rules, changes, True, table_body.placeholder).body
-            table_body.template = _stringify(body, self._db._time_format)
+            for is_table in (True, False):
+                body = _CollectionPatch(self._db, rules, changes, is_table, table_body.placeholder).body
+                table_body.templates[is_table] = _stringify(body, self._db._time_format)
             self._writes.table_bodies[len(self._operations) - 1] = table_body
 
     @_exact_times_in_write

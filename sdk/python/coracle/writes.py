@@ -77,7 +77,7 @@ class _Writes:
         self._db, self._snapshot = db, snapshot
         self.texts: list[str] = []  # The operations are encoded at once, since the caller may reuse a document.
         self.dotted: dict[int, Sequence[_DottedName]] = {}  # of the patch at each index
-        self.table_bodies: dict[int, _TableBody] = {}  # In a table, the patch at each index needs this body.
+        self.table_bodies: dict[int, _TableBody] = {}  # A schema may need this body for the patch at each index.
         self._steps: dict[int, _WriteStep] = {}  # The operations that have been parsed again.
         self._bases: dict[str, Document] = {}  # The stored documents that were read, by their paths.
         self._kinds, self._table_mutex = db._schema_kinds, db._runtime.new_mutex()
@@ -105,20 +105,20 @@ class _Writes:
         return [step.id for step in steps if step.write["method"] in ("post", "put") or step.write.get("create")]
 
     async def use_table_bodies(self) -> None:
-        """Gives the Decimals in patches of tables their forms. This must come before a node sees the patches."""
+        """Gives the Decimals in patches their forms. This must come before a node sees the patches."""
         waiting: dict[str, dict[int, _TableBody]] = {}
         for number, body in self.table_bodies.copy().items():
             waiting.setdefault(self.step(number).collection, {})[number] = body
         await self._snapshot.load_kinds(set(waiting))
         for name, bodies in waiting.items():
-            if self._kinds.of(name) != "table":
-                continue
             decimals = [decimal for body in bodies.values() for decimal in body.decimals]
             as_text = await self._snapshot.before_commit(functools.partial(_decimals_as_text, self._db, name, decimals))
+            is_table = self._kinds.of(name) == "table"
             for number, body in bodies.items():
-                if self.table_bodies.pop(number, None):  # A concurrent read may have been faster.
+                # A concurrent read may have been faster.
+                if (is_table or as_text) and self.table_bodies.pop(number, None):
                     write = self.step(number).write  # Callers hold the step already, so it is changed in place.
-                    write["body"] = _parse_exactly(body.text(as_text).encode())
+                    write["body"] = _parse_exactly(body.text(as_text, is_table).encode())
                     self.texts[number] = _stringify(write)
 
     async def with_stored_documents(self, numbers: Container[int]) -> AsyncIterator[tuple[_WriteStep, Document | None]]:

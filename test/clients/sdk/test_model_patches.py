@@ -60,9 +60,9 @@ def test_a_dump(cluster: Any, tours: Any, plain: Any, call: str, mode: str, capl
     assert plain.get("a") == plain.get("b") | {"id": "a"} and not caplog.messages
 
 
-def test_a_decimal_stays_text_outside_a_table(of: Any, plain: Any) -> None:
+def test_a_decimal_is_a_number_outside_a_table_too(of: Any, plain: Any) -> None:
     of(Tour).patch("a", {"price": "7.5"}, create=True)
-    assert plain.get("a")["price"] == "7.5"
+    assert plain.get("a")["price"] == 7.5
 
 
 class Fare(BaseModel):
@@ -111,7 +111,7 @@ def test_a_decimal_is_text_where_a_table_takes_no_number(cluster: Any, plain: An
 def test_each_kind_of_schema_for_a_decimal(of: Any, plain: Any) -> None:
     for price, options, given, stored in [
         (TEXT, {}, "2.50", "2.50"), (TEXT, {"strict": True}, "2.50", "2.50"),
-        ({"type": ["string", "number"]}, {"strict": True}, "2.50", "2.50"),
+        ({"type": ["string", "number"]}, {"strict": True}, "2.50", 2.5),
         ({"type": ["string", "number"]}, {"table": True}, "2.50", 2.5), ({}, {"table": True}, "2.50", 2.5),
         ({"oneOf": [TEXT, {"type": "integer"}]}, {"table": True}, "2.50", "2.50"),
         ({"oneOf": [TEXT, {"type": "integer"}]}, {"table": True}, "2.00", 2),

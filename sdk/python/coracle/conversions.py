@@ -1,0 +1,115 @@
+"""Gives the values of a dict or a patch the forms in which an instance stores them. Otherwise a read would show 5, but
+filters, sorts and sums would work on the stored "5"."""
+
+from __future__ import annotations
+
+import functools
+import json
+from collections.abc import Callable
+from decimal import Decimal
+from typing import Any, Union, get_origin
+
+from .errors import Document
+from .layouts import _ABSENT, _value_at
+from .loading import _ARRAYS
+from .models import _Path
+from .places import _attempt, _list_adapter, _type_reader, _TypedPlace
+from .round_trips import _ThroughJson
+
+_JSON_TYPES = {str: "string", int: "number", float: "number", Decimal: "number", bool: "boolean"}
+
+
+def _is_stored_alike(given: object, read: object, through_json: _ThroughJson) -> bool:
+    """Takes a single value, and what a read makes of it. 4 may stand for the float 4.0, but 4.0 for no integer."""
+    if type(given) is type(read) and given == read:
+        return True
+    old, new = through_json(given), through_json(read)
+    if type(read) is int and type(old) is not int:
+        return False
+    return _JSON_TYPES.get(type(old)) == _JSON_TYPES.get(type(new)) and bool(old == new)
+
+
+class _Conversion:
+    """`stays_text` tells whether the text of a Decimal at a path must stay, since the schema takes no number there."""
+
+    def __init__(self, model: Any, through_json: _ThroughJson, stays_text: Callable[[_Path], bool]) -> None:
+        self._model, self._through_json, self._stays_text = model, through_json, stays_text
+
+    def of(self, document: Document, old: Document, dump: Document) -> Document:
+        """Converts the values that differ from those of `old`. `dump` is that of a read of the document."""
+        converted: Document = self._converted(document, old, dump, ())
+        return converted
+
+    def _converted(self, given: Any, old: Any, dump: Any, path: _Path) -> Any:
+        def child(step: Any) -> Any:
+            return self._converted(given[step], _value_at(old, (step,)), _value_at(dump, (step,)), (*path, step))
+
+        if dump is _ABSENT or path in (("id",), ("_id",)):
+            return given
+        if isinstance(given, dict):
+            return {name: child(name) for name in given} if isinstance(dump, dict) else given
+        if isinstance(given, list):
+            if not isinstance(dump, list) or repr(given) in (repr(dump), repr(old)):
+                return given
+            if any(map(_is_set, self._places(path))) and not any(isinstance(each, (dict, list)) for each in given):
+                return self._converted_set(given, dump, path)
+            return list(map(child, range(len(given)))) if len(given) == len(dump) else given
+
+        if given is None or isinstance(dump, (dict, list)) or _is_stored_alike(given, dump, self._through_json):
+            return given
+        if old is not _ABSENT and _is_stored_alike(given, old, self._through_json):
+            return given
+        return self._converted_value(given, [dump], path)
+
+    def _converted_set(self, given: list[Any], dump: list[Any], path: _Path) -> list[Any]:
+        """The dump has another order, and each element only once."""
+        unchanged = set(map(repr, dump))
+        elements = [
+            each if repr(each) in unchanged else self._converted_value(each, dump, (*path, index))
+            for index, each in enumerate(given)
+        ]
+        return list({repr(each): each for each in elements}.values())
+
+    def _converted_value(self, given: Any, dumped: list[Any], path: _Path) -> Any:
+        """Returns the dumped value that the type alone makes of the given one. Any other comes from a validator or a
+        serializer, and so is left to the options `derived` and `masked`."""
+        value = self._through_json(given)
+        for place in self._places(path):
+            reader = _attempt(lambda: _type_reader(place.owner, Union[tuple(place.types())]))
+            read = _ABSENT if reader is _ABSENT else _attempt(reader, value)
+            # An option such as str_to_lower counts as a validator.
+            if read is _ABSENT or (isinstance(value, str) and isinstance(read, str)):
+                continue
+            if isinstance(value, str) and isinstance(read, Decimal) and self._stays_text(path):
+                return given
+            for form in dumped:
+                # The dump has a UUID or the like as text.
+                if read == (_attempt(reader, form) if isinstance(form, str) else form):
+                    self._require_strict_type(place, value, path)
+                    return form
+        return given
+
+    def _places(self, path: _Path) -> list[_TypedPlace]:
+        """Within a union, there is a place for each member."""
+        places = [_TypedPlace(self._model, self._model)]
+        for step in path:
+            places = [place._replace(hint=each).child(step) for place in places for each in place.types()]
+        return places
+
+    def _require_strict_type(self, place: _TypedPlace, value: object, path: _Path) -> None:
+        """A read is never strict, since JSON has no dates. But a strict field must not take "5" for an integer."""
+        if not hasattr(place.owner, "model_validate"):
+            return
+        adapter, text = _attempt(_list_adapter, place.owner, place.hint), json.dumps([value], default=float)
+        if adapter is _ABSENT or _attempt(adapter.validate_json, text) is not _ABSENT:
+            return
+        if _attempt(functools.partial(adapter.validate_json, strict=False), text) is not _ABSENT:
+            raise ValueError(
+                f'The field "{".".join(map(str, path))}" of {self._model.__name__} is strict, and has got a value of '
+                f"the type {type(value).__name__}, so nothing was written. Convert it to the field's type first."
+            )
+
+
+def _is_set(place: _TypedPlace) -> bool:
+    hint = place.only_type()
+    return _ARRAYS.get(get_origin(hint) or hint) in (set, frozenset)
