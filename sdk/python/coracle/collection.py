@@ -26,7 +26,7 @@ from .field_rules import _FieldRules
 from .filters import Filter
 from .ids import _get_by_ids
 from .imports import _import
-from .joins import Compute, Join
+from .joins import Compute, Join, _masked_error
 from .lists import Changes, _DistinctPages, _find_current_node, _follow, _Pages
 from .live import Window, _live, _live_window, _window_query
 from .loading import _load_document, _load_patched
@@ -430,7 +430,10 @@ class _Collection(_Named[T]):
         changes begin now."""
         if since is not None and not isinstance(since, str) and (type(since) is not int or since != 0):
             raise _wrong("since", since, "the position of an earlier batch, 0 or None")
-        query = _changes_query(_matches(self._db, self, filter, q, search, fields=_fields("fields", fields)))
+        names = _fields("fields", fields)
+        if any(map(self._rules.shows_masked, _listed_paths(names) if names else [()])):
+            raise _masked_error("changes() gives dicts, which")
+        query = _changes_query(_matches(self._db, self, filter, q, search, fields=names))
         return _follow(self._db, query, "0" if since == 0 else since)
 
     @_loop

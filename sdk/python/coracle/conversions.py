@@ -51,7 +51,8 @@ class _Conversion:
         if isinstance(given, list):
             if not isinstance(dump, list) or repr(given) in (repr(dump), repr(old)):
                 return given
-            if any(map(_is_set, self._places(path))) and not any(isinstance(each, (dict, list)) for each in given):
+            is_flat = not any(isinstance(each, (dict, list)) for each in given)
+            if is_flat and any(map(_has_set_type, self._places(path))):
                 return self._converted_set(given, dump, path)
             return list(map(child, range(len(given)))) if len(given) == len(dump) else given
 
@@ -110,6 +111,6 @@ class _Conversion:
             )
 
 
-def _is_set(place: _TypedPlace) -> bool:
+def _has_set_type(place: _TypedPlace) -> bool:
     hint = place.only_type()
     return _ARRAYS.get(get_origin(hint) or hint) in (set, frozenset)

@@ -57,7 +57,7 @@ def _require_visible_sort(query: _Query, rules: _FieldRules) -> None:
                 f'paginate() sorts by "{name}", which the option fields leaves out, but its cursor would show it. '
                 "Add it to fields, or sort by another field."
             )
-        if query.joining.shows_masked(path) if query.joining else rules.is_masked(path):
+        if query.joining.shows_masked(path) if query.joining else rules.shows_masked(path):
             raise TypeError(f'paginate() sorts by the masked "{name}", but its cursor would show it. Use page().')
 
 

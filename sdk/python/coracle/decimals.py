@@ -62,6 +62,8 @@ async def _decimals_as_text(db: _Cluster, collection: str, decimals: Sequence[_P
         }
 
     kinds, decimals = db._schema_kinds, [each for each in decimals if each.may_be_text]
+    if decimals and kinds.may_be_hidden_table(collection):
+        await kinds.ask_if_table(db, collection)
     if not decimals or not (kinds.of(collection) or collection in kinds.with_schema):
         return set()
     schema = kinds.table_schemas.get(collection)

@@ -14,7 +14,7 @@ from typing import Any
 from .arguments import Fields, _wrong
 from .layouts import _Layout, _layout_of
 from .models import _Path
-from .names import _steps
+from .names import _holder_of, _Steps, _steps
 
 
 class _FieldRules:
@@ -41,6 +41,18 @@ class _FieldRules:
 
     def is_masked(self, path: _Path) -> bool:
         return self._covers(self.masked, path)
+
+    def shows_masked(self, path: _Steps) -> bool:
+        """Tells whether a query's path leads into a masked field, or to a value that holds one."""
+        if not self.masked:
+            return False
+        layout, steps = _layout_of(self.model), list[str]()
+        for step in path:
+            holder = _holder_of(layout, step)  # A query may leave out the * of an array.
+            steps += [step] if holder is layout else ["*", step]
+            layout = holder.child(step)
+        field = _rule_path(self.model, tuple(steps))
+        return any(field[:len(rule)] == rule[:len(field)] for rule in self.masked)
 
     def has_rule(self, path: _Path) -> bool:
         return self.is_derived(path) or self.is_masked(path)

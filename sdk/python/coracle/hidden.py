@@ -124,7 +124,9 @@ class _HiddenValues:
                 if len(got) < len(values[path]) and not _is_model(type(self._before.elements.get(old))):
                     raise self._mask_error(path)  # The change would drop the hidden elements.
         document = self._restore_copies(document, stored, before, after, kept)
-        self._refuse_masks(stored, before, self._through_json(document))
+        result = self._through_json(document)
+        self._refuse_masks(stored, before, result)
+        self._refuse_removals(stored, before, result)
         return document
 
     def _masked_origins(self, stored: Document, before: Document, after: Document) -> dict[_Path, _Path]:
@@ -237,6 +239,27 @@ class _HiddenValues:
             is_mask = (field, text) in masks and any(each[0] == field for each in lost & (old - shown))
             if is_mask or (_find_mask(text) and any(each[0] == field and not _find_mask(each[1]) for each in lost)):
                 raise self._mask_error(field)
+
+    def _refuse_removals(self, stored: Document, before: Document, document: Document) -> None:
+        """Raises if a value that reads as None is gone, and its object is still there. The program may have meant that
+        mask, since None in a patch removes a field, and a dump may leave it out."""
+        def values_of(whole: Document, field: _Path) -> list[Any]:
+            objects = ((at, part) for at, part in _all_parts(whole, ()) if isinstance(part, dict))
+            name = field[-1]
+            return [part.get(name, _ABSENT) for at, part in objects if _rule_path(self._model, (*at, name)) == field]
+
+        cleared = {
+            _rule_path(self._model, path) for path, value in _all_parts(before, ())
+            if value is None and _value_at(stored, path) not in (None, _ABSENT) and self._rules.is_masked(path)
+        }
+        for field in (field for field in cleared if field[-1] != "*"):
+            old, new = values_of(stored, field), values_of(document, field)
+            if new.count(_ABSENT) > old.count(_ABSENT) and any(each is not None and each not in new for each in old):
+                raise ValueError(
+                    f'The write would remove a stored "{".".join(field)}", which {self._model.__name__} shows as None, '
+                    "so nothing was written. To keep it, put() the instance, or leave the field out of a patch. To "
+                    "erase it, use the collection without its model."
+                )
 
     def _mask_error(self, path: _Path) -> ValueError:
         return ValueError(

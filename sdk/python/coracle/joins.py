@@ -71,7 +71,7 @@ class _AddedFields:
         pending, seen = [path], {path}
         while pending:
             source, steps = self.locate(each := pending.pop())
-            if _rules_of(source).is_masked(steps):
+            if _rules_of(source).shows_masked(steps) or _has_masked_total(self._join, each[:1]):
                 return True
             operands = set(_operand_paths(self.expressions.get(each[0]))) - seen
             pending += operands
@@ -117,6 +117,12 @@ class _Joining(_AddedFields):
         self._projections: dict[str | None, _Projection] = {}  # by the fields of the outermost document
         if self.model is None:
             _refuse_unmasking(collection, self._join)
+        # No validator of the collection's model knows these values, so `into` does not help.
+        for name in self.expressions:
+            if self.shows_masked((name,)):
+                raise _masked_error(f'The computed "{name}"')
+        if _has_masked_total(self._join, self.parts):
+            raise _masked_error("A total of the join")
 
     def without_added(self, document: Document) -> Document:
         return {name: value for name, value in document.items() if not self.has(name)}
@@ -218,8 +224,23 @@ def _refuse_unmasking(collection: object, join: Any) -> None:
         [kind] = part.keys() & _JOIN_KINDS
         if kind in _DOCUMENT_KINDS:
             _refuse_unmasking(part[kind], part.get("join"))
-        elif any(map(_rules_of(part[kind]).is_masked, _operand_paths(part.get("of")))):
-            raise refusal(part[kind])
+
+
+def _has_masked_total(join: Any, names: Iterable[str]) -> bool:
+    """Looks at these parts of a valid join, and at the parts within them."""
+    for part in (join[name] for name in names if join and name in join):
+        [kind] = part.keys() & _JOIN_KINDS
+        operands, inner = _operand_paths(part.get("of")), part.get("join") or {}
+        if any(map(_rules_of(part[kind]).shows_masked, operands)) or _has_masked_total(inner, inner):
+            return True
+    return False
+
+
+def _masked_error(what: str) -> TypeError:
+    return TypeError(
+        f"{what} would show the masked fields as they are stored. Leave them out, or use the collection without its "
+        "model."
+    )
 
 
 def _joined_collections(parts: Document) -> Iterator[str]:

@@ -75,12 +75,26 @@ def _refuse_new_masks(rules: _FieldRules, old: Document, new: Document, shown: C
 
     for trial in range(len(_likely_hidden_positions("*"))):
         for path in shown_alike(suspects, lambda text: _with_other_digit(text, _likely_hidden_positions(text)[trial])):
-            raise ValueError(
-                f'The new "{".".join(_rule_path(rules.model, path))}" is a mask of {rules.model.__name__}, so nothing '
-                "was written. A constructor and a read both mask the value. Give the real one in a dict, or assign it "
-                "to the instance. To copy or move a document, use the collection without its model. To store only the "
-                "mask, name the field in derived."
-            )
+            raise _new_mask_error(rules, path)
+
+
+def _refuse_blank_masks(rules: _FieldRules, new: Document, shown: Callable[[Document], Any]) -> None:
+    """Takes a new document from an instance. Raises if it has None or an empty text where a read would show that for
+    a real value too, since a constructor or a read may then have dropped one."""
+    for path, blank in _leaves(new, ()):
+        if blank in (None, "") and rules.is_masked(path):
+            # Digits also fit a field for numbers.
+            if _value_at(shown(_with_values(new, {path: "77777777"})), path) == blank:
+                raise _new_mask_error(rules, path)
+
+
+def _new_mask_error(rules: _FieldRules, path: _Path) -> ValueError:
+    return ValueError(
+        f'The new "{".".join(_rule_path(rules.model, path))}" is a mask of {rules.model.__name__}, so nothing was '
+        "written. A constructor and a read both mask the value. Give the real one in a dict, or assign it to the "
+        "instance. To copy or move a document, use the collection without its model. To store only the mask, name the "
+        "field in derived."
+    )
 
 
 def _likely_hidden_positions(text: str) -> list[int]:

@@ -42,7 +42,7 @@ from .layouts import (
     _ABSENT, _as_input, _Layout, _layout_of, _value_at, _with_missing_fields, _with_values, _without_values,
 )
 from .loading import _load_document
-from .masks import _masked_attributes, _refuse_new_masks, _Serialized, _serialized_values
+from .masks import _masked_attributes, _refuse_blank_masks, _refuse_new_masks, _Serialized, _serialized_values
 from .merges import _given_fields, _is_unset, _Merge
 from .models import _Path
 from .names import _require_stored_names, _value_paths
@@ -169,6 +169,8 @@ class _GivenDocument:
     def written_over(self, stored: _StoredDocument, fields: Document, instance: object) -> Document:
         """`instance` has the `fields`. If it is made of objects that `stored` has shown, those can be followed."""
         stored.require_excluded(self._excluded)
+        if self.is_instance and self._rules.masked:
+            stored.require_real_values(fields)
         fields = stored.without_serializers(stored.with_columns(fields, self._unset_columns), self._serialized)
         try:
             document = stored.replaced(fields, instance, self.text_fields)
@@ -310,6 +312,11 @@ class _StoredDocument:
                     f'{self._model.__name__} excludes "{name}", so the stored value would stay. Nothing was written. '
                     "Change it with patch()."
                 )
+
+    def require_real_values(self, fields: Document) -> None:
+        """Takes those of an instance. In a stored document, a blank mask stands for the stored value."""
+        if not self._stored and self._layout.alters_values:
+            _refuse_blank_masks(self._rules, fields, self._shown)
 
     def with_columns(self, fields: Document, names: list[str]) -> Document:
         """Returns the fields with the stored values of these columns."""

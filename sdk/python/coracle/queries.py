@@ -12,8 +12,9 @@ from .buckets import _encode_buckets
 from .calls import _R
 from .cluster import _Cluster
 from .errors import Document
+from .field_rules import _rules_of
 from .filters import _encode_filter, _filtered_collections, _refuse_has, _refuse_ne_with_list, _Selection
-from .joins import _AddedFields, _joined_collections, _Joining
+from .joins import _AddedFields, _joined_collections, _Joining, _masked_error
 from .loading import _load_document
 from .names import (
     _conditions_in, _filter_paths, _has_names_to_check, _listed_paths, _require_query_names, _sort_paths, _Steps,
@@ -329,13 +330,16 @@ def _groups_query(
 ) -> _Query:
     if not (by or any(totals.values())):
         raise TypeError("groups() needs by, sum, min, max or avg.")
-    totals = {name: _fields(name, fields) for name, fields in totals.items()}
+    fields_of_totals = {name: _fields(name, fields) for name, fields in totals.items()}
     group = _fields("by", by)
     added = _added_fields(db, collection, join, compute)
+    shows_masked = added.shows_masked if added else _rules_of(collection).shows_masked
+    if any(map(shows_masked, _listed_paths(group, *fields_of_totals.values()))):
+        raise _masked_error("groups()")
     edges, periods = _encode_buckets(buckets, group, db._time_format, added)
     query = _matches(
-        db, collection, filter, q, search, added, group=group, buckets=edges, **totals, **_order(sort, collation),
-        offset=_optional_count("offset", offset),
+        db, collection, filter, q, search, added, group=group, buckets=edges, **fields_of_totals,
+        **_order(sort, collation), offset=_optional_count("offset", offset),
     )
     if having is not None:
         query = query.with_parameters(having=_encode_having(db, having, added, periods.field if periods else None))

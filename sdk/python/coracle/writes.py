@@ -114,9 +114,10 @@ class _Writes:
             decimals = [decimal for body in bodies.values() for decimal in body.decimals]
             as_text = await self._snapshot.before_commit(functools.partial(_decimals_as_text, self._db, name, decimals))
             is_table = self._kinds.of(name) == "table"
+            if not (is_table or as_text):  # The patches have the right form already.
+                continue
             for number, body in bodies.items():
-                # A concurrent read may have been faster.
-                if (is_table or as_text) and self.table_bodies.pop(number, None):
+                if self.table_bodies.pop(number, None):  # A concurrent read may have been faster.
                     write = self.step(number).write  # Callers hold the step already, so it is changed in place.
                     write["body"] = _parse_exactly(body.text(as_text, is_table).encode())
                     self.texts[number] = _stringify(write)

@@ -1,6 +1,6 @@
 """Goal: a masked field gets the real value if the client has it. No write stores a mask in its place."""
 
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from typing import Optional
 
 import pydantic
@@ -101,3 +101,72 @@ def test_a_serializer_that_encrypts_keeps_its_result(of, plain):
 
     assert of(Payer, masked="card").put("a", Payer(card="4123")).card == "4123"
     assert plain.get("a")["card"] == "#3214"
+
+
+@dataclass
+class User:
+    name: str = ""
+    pin: Optional[int] = None
+    id: Optional[str] = None
+
+    def __post_init__(self):
+        self.pin = None
+
+
+@dataclass
+class Club:
+    users: list[User]
+    head: Optional[User] = None
+
+
+def test_none_as_a_mask_loses_no_value(db, of, plain):
+    users = of(User, masked="pin")
+    user, stored = users.put("a", {"name": "Ada", "pin": 1234}), plain.get("a")
+    for write in (
+        lambda: users.patch("a", asdict(user)),
+        lambda: db.transaction(lambda tx: tx.patch(users, "a", {"pin": None})),
+        lambda: users.add_all([asdict(user)], existing="merge"),
+        lambda: users.put("a", {"name": "Ada"}),
+        lambda: users.add(User("Bob", 5678)),
+        lambda: users.put("b", User("Bob", 5678)),
+    ):
+        with pytest.raises(ValueError, match="shows as None|is a mask"):
+            write()
+        assert list(plain.list()) == [stored]
+
+    users.put("a", user)
+    users.patch("a", {"name": "Eve"})
+    assert plain.get("a") == {**stored, "name": "Eve"} and users.add({"name": "Bob", "pin": None})
+
+
+def test_none_as_a_mask_within_an_object(of, plain):
+    clubs = of(Club, masked=["users.*.pin", "head.pin"])
+    stored = plain.put("a", {"users": [{"name": "Ada", "pin": 1}], "head": {"name": "Bob", "pin": 2}})
+    for changes in ({"head": clubs.get("a").head}, {"users": [{"name": "Ada"}]}):
+        with pytest.raises(ValueError, match="shows as None"):
+            clubs.patch("a", changes)
+    assert plain.get("a") == stored
+    clubs.patch("a", {"users": [], "head": None})
+    assert plain.get("a") == {"id": "a", "users": []}
+
+
+def test_no_report_shows_a_masked_value(db, of, plain):
+    users, clubs = of(User, masked="pin"), of(Club, masked="users.*.pin")
+    plain.put("a", {"name": "Ada", "pin": 1234})
+    total = {"n": {"sum": users, "by": "id", "of": "pin"}}
+    for read in (
+        lambda: users.get("a", compute={"n": {"plus": ["pin", 0]}}, into=User),
+        lambda: plain.get("a", join=total, into=User),
+        lambda: plain.groups(by="n", join=total),
+        lambda: plain.groups(max="user.pin", join={"user": {"one": users, "by": "id"}}),
+        lambda: users.groups(sum="n", compute={"n": {"plus": ["pin", 0]}}),
+        lambda: users.groups(by="pin"),
+        lambda: db.transaction(lambda tx: tx.groups(users, max="pin")),
+        lambda: clubs.groups(by="users"),
+        lambda: clubs.groups(by="users.pin"),
+        lambda: next(users.changes(since=0)),
+    ):
+        with pytest.raises(TypeError, match="would show the masked fields"):
+            read()
+    assert users.groups(by="name")[0]["count"] == users.count({"pin": 1234}) == 1
+    assert next(users.changes(since=0, fields="name"))

@@ -135,7 +135,7 @@ def test_a_fresh_instance_keeps_its_values(db, of, plain, kind, write):
     with pytest.raises(ValueError, match="A validator of Account changes"):
         WRITES[write](db, of(model), fresh)
     rules = {"masked": ["secret", "derived"]}
-    if kind == "masked":
+    if kind == "masked" or (kind, write) == ("cleared", "add"):
         with pytest.raises(ValueError, match="To store only the mask, name the field in derived"):
             WRITES[write](db, of(model, **rules), fresh)
         rules = {"derived": "secret", "masked": "derived"}

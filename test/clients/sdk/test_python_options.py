@@ -121,3 +121,26 @@ def test_an_authority_means_https(node, url, monkeypatch):
 
 def test_the_package_has_the_licence():
     assert (ROOT / "sdk/python/LICENSE").read_text() == (ROOT / "LICENSE").read_text()
+
+
+def test_an_unset_filter_reaches_no_document(cluster, name):
+    with Coracle(cluster.leader.url) as db:
+        items = db[name]
+        stored = items.put(7, {"tenant": 2})
+        for call in (
+            lambda: items.get(7, where=None),
+            lambda: items.put(7, {}, where=None),
+            lambda: items.patch(7, {"tenant": 1}, where=None),
+            lambda: items.update(7, lambda _: {}, where=None),
+            lambda: items.delete(7, where=None),
+            lambda: db.read(lambda view: [view.get(items, 7, where=None)]),
+            lambda: db.transaction(lambda tx: tx.get(items, 7, where=None)),
+            lambda: db.transaction(lambda tx: tx.delete(items, 7, where=None)),
+            lambda: items.delete_all(None),
+            lambda: items.patch_all(None, {"tenant": 1}),
+            lambda: items.claim(None, {"tenant": 1}),
+            lambda: db.transaction(lambda tx: tx.delete_all(items, None)),
+        ):
+            with pytest.raises(TypeError, match="is None"):
+                call()
+        assert items.get(7) == stored
