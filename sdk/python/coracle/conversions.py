@@ -60,35 +60,36 @@ class _Conversion:
             return given
         if old is not _ABSENT and _is_stored_alike(given, old, self._through_json):
             return given
-        return self._converted_value(given, [dump], path)
+        return self._converted_values([given], [dump], path)[0]
 
     def _converted_set(self, given: list[Any], dump: list[Any], path: _Path) -> list[Any]:
         """The dump has another order, and each element only once."""
-        unchanged = set(map(repr, dump))
-        elements = [
-            each if repr(each) in unchanged else self._converted_value(each, dump, (*path, index))
-            for index, each in enumerate(given)
-        ]
+        elements = self._converted_values(given, dump, (*path, 0))
         return list({repr(each): each for each in elements}.values())
 
-    def _converted_value(self, given: Any, dumped: list[Any], path: _Path) -> Any:
-        """Returns the dumped value that the type alone makes of the given one. Any other comes from a validator or a
+    def _converted_values(self, given: list[Any], dumped: list[Any], path: _Path) -> list[Any]:
+        """Replaces each value by the dumped one that the type alone makes of it. Any other comes from a validator or a
         serializer, and so is left to the options `derived` and `masked`."""
-        value = self._through_json(given)
+        def forms_by_value(reader: Callable[[Any], object]) -> dict[object, Any]:
+            """The dump has a UUID or the like as text."""
+            return {_attempt(reader, form) if isinstance(form, str) else form: form for form in dumped}
+
+        values, converted = self._through_json(given), dict[int, Any]()
         for place in self._places(path):
             reader = _attempt(lambda: _type_reader(place.owner, Union[tuple(place.types())]))
-            read = _ABSENT if reader is _ABSENT else _attempt(reader, value)
-            # An option such as str_to_lower counts as a validator.
-            if read is _ABSENT or (isinstance(value, str) and isinstance(read, str)):
+            if reader is _ABSENT or (forms := _attempt(forms_by_value, reader)) is _ABSENT:
                 continue
-            if isinstance(value, str) and isinstance(read, Decimal) and self._stays_text(path):
-                return given
-            for form in dumped:
-                # The dump has a UUID or the like as text.
-                if read == (_attempt(reader, form) if isinstance(form, str) else form):
+            for index, value in enumerate(values):
+                read = _attempt(reader, value)
+                # An option such as str_to_lower counts as a validator.
+                if read is _ABSENT or (isinstance(value, str) and isinstance(read, str)):
+                    continue
+                if isinstance(value, str) and isinstance(read, Decimal) and self._stays_text(path):
+                    continue
+                if index not in converted and _attempt(forms.__contains__, read) is True:
                     self._require_strict_type(place, value, path)
-                    return form
-        return given
+                    converted[index] = forms[read]
+        return [converted.get(index, each) for index, each in enumerate(given)]
 
     def _places(self, path: _Path) -> list[_TypedPlace]:
         """Within a union, there is a place for each member."""
