@@ -162,10 +162,11 @@ def test_the_model_of_the_parent_checks_its_paths(cluster: Any, name: str, clien
             run(call())
 
     masking = db.collection(customers.name, model=Customer, masked=["pin"])
-    masked = {"join": {"c": {"one": masking, "by": "to"}}, "compute": {"next": {"plus": ["c.pin", 1]}}, "into": Invoice}
-    for sort in ("c.pin", "next"):
-        with pytest.raises(TypeError, match="cursor would show"):
-            run(invoices.paginate(sort=sort, **masked))
+    masked = {"join": {"c": {"one": masking, "by": "to"}}, "into": Invoice}
+    with pytest.raises(TypeError, match="cursor would show"):
+        run(invoices.paginate(sort="c.pin", **masked))
+    with pytest.raises(TypeError, match="masked fields"):
+        run(invoices.page(compute={"next": {"plus": ["c.pin", 1]}}, **masked))
     with pytest.raises(TypeError, match="masked fields"):
         run(invoices.page(join={"top": {"max": masking, "by": "id", "of": "pin"}}))
 
