@@ -6,6 +6,7 @@ from __future__ import annotations
 import functools
 import json
 from collections.abc import Callable
+from datetime import timedelta
 from decimal import Decimal
 from typing import Any, Union, get_origin
 
@@ -52,7 +53,7 @@ class _Conversion:
             if not isinstance(dump, list) or repr(given) in (repr(dump), repr(old)):
                 return given
             is_flat = not any(isinstance(each, (dict, list)) for each in given)
-            if is_flat and any(map(_has_set_type, self._places(path))):
+            if is_flat and any(map(_has_set_type, _possible_places(self._model, path))):
                 return self._converted_set(given, dump, path)
             return list(map(child, range(len(given)))) if len(given) == len(dump) else given
 
@@ -71,11 +72,12 @@ class _Conversion:
         """Replaces each value by the dumped one that the type alone makes of it. Any other comes from a validator or a
         serializer, and so is left to the options `derived` and `masked`."""
         def forms_by_value(reader: Callable[[Any], object]) -> dict[object, Any]:
-            """The dump has a UUID or the like as text."""
-            return {_attempt(reader, form) if isinstance(form, str) else form: form for form in dumped}
+            """The dump has a UUID or the like as text, and may have a duration as a number."""
+            read = [(_attempt(reader, form), form) for form in dumped]
+            return {value if isinstance(form, str) or type(value) is timedelta else form: form for value, form in read}
 
         values, converted = self._through_json(given), dict[int, Any]()
-        for place in self._places(path):
+        for place in _possible_places(self._model, path):
             reader = _attempt(lambda: _type_reader(place.owner, Union[tuple(place.types())]))
             if reader is _ABSENT or (forms := _attempt(forms_by_value, reader)) is _ABSENT:
                 continue
@@ -91,13 +93,6 @@ class _Conversion:
                     converted[index] = forms[read]
         return [converted.get(index, each) for index, each in enumerate(given)]
 
-    def _places(self, path: _Path) -> list[_TypedPlace]:
-        """Within a union, there is a place for each member."""
-        places = [_TypedPlace(self._model, self._model)]
-        for step in path:
-            places = [place._replace(hint=each).child(step) for place in places for each in place.types()]
-        return places
-
     def _require_strict_type(self, place: _TypedPlace, value: object, path: _Path) -> None:
         """A read is never strict, since JSON has no dates. But a strict field must not take "5" for an integer."""
         if not hasattr(place.owner, "model_validate"):
@@ -110,6 +105,14 @@ class _Conversion:
                 f'The field "{".".join(map(str, path))}" of {self._model.__name__} is strict, and has got a value of '
                 f"the type {type(value).__name__}, so nothing was written. Convert it to the field's type first."
             )
+
+
+def _possible_places(model: Any, path: _Path) -> list[_TypedPlace]:
+    """Within a union, there is a place for each member."""
+    places = [_TypedPlace(model, model)]
+    for step in path:
+        places = [place._replace(hint=each).child(step) for place in places for each in place.types()]
+    return places
 
 
 def _has_set_type(place: _TypedPlace) -> bool:

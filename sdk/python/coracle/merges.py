@@ -38,6 +38,10 @@ class _Merge:
                 if isinstance(form[field.stored], dict):
                     self._find_fields(inner, form[field.stored], (*path, field.stored))
 
+    def gives(self, path: _Path) -> bool:
+        is_unset = any(path[:end + 1] in self._unset for end in range(len(path)))
+        return not is_unset and _value_at(self._fields, path) is not _ABSENT
+
     def into(self, shown: Document, stored: Document, old_classes: Mapping[_Path, type]) -> Document:
         """Returns `shown`, which is the dump of the stored document, with the given values."""
         def merge(old: Any, new: Any, path: _Path) -> Any:

@@ -91,12 +91,12 @@ def _applier(db: _Cluster, patch: _EncodedPatch) -> _Apply:
     def apply(document: Document) -> Document:
         for name in patch.dotted:
             name.check(document)
-        body = _parse_exactly(_stringify(patch.body, db._time_format).encode())
         try:
-            return _apply_patch(copy.deepcopy(document), body, _parse_exactly)
+            return _apply_patch(copy.deepcopy(document), _parse_exactly(body), _parse_exactly)
         except Conflict as error:
             raise _error_of_problem(error.problem) from None
 
+    body = _stringify(patch.body, db._time_format).encode()
     return apply
 
 

@@ -9,6 +9,7 @@ _StoredDocument make the result, and is sent on condition that the document is u
 
 1. A document in an old format gets the values that the model has converted.
 2. The program's changes are applied. All other values stay as they are stored, also those that no instance shows.
+   A value that put() or a merge gives counts as a change even if the stored one reads the same.
 3. The fields of the option `masked` get their stored values, and those of `derived` the validators' values. A new value
    must not be a mask.
 4. The model reads the result, which may raise. New values get their types' forms, and missing fields their defaults.
@@ -53,12 +54,16 @@ from .queries import _document_path
 from .replays import _completed_document
 from .round_trips import _dump_and_misreads, _facts_of, _Misread, _raise_misread
 from .shapes import _shape_of_model
+from .spellings import _with_written_keys, _with_written_spellings
 from .sqlmodels import _read_sql_table, _validate_sql_table
 from .timestamps import _fields_with_default_now, _stored_timestamps
 from .values import _THROUGH_JSON, _stringify
 
 _GENERATED_ID = _new_id()  # A document is checked with this id if the cluster will generate one.
 _NAMED_FIELDS_MAX = 8
+
+# It tells whether a write gives the value at a path. An update() or a patch has none, since it gives only its changes.
+_Gives = Callable[[_Path], bool]
 
 
 class _GivenDocument:
@@ -164,16 +169,19 @@ class _GivenDocument:
         fields = self.fields
         if self._rules.derived and id is None and "id" not in fields:  # A value may be derived from the id.
             fields = {"id": _new_id(), **fields}
-        return self.written_over(_StoredDocument(self._db, self._rules, id, stored, self.completed), fields, fields)
+        old = _StoredDocument(self._db, self._rules, id, stored, self.completed)
+        return self.written_over(old, fields, fields, gives=lambda _: True)
 
-    def written_over(self, stored: _StoredDocument, fields: Document, instance: object) -> Document:
+    def written_over(
+        self, stored: _StoredDocument, fields: Document, instance: object, gives: _Gives | None = None
+    ) -> Document:
         """`instance` has the `fields`. If it is made of objects that `stored` has shown, those can be followed."""
         stored.require_excluded(self._excluded)
         if self.is_instance and self._rules.masked:
             stored.require_real_values(fields)
         fields = stored.without_serializers(stored.with_columns(fields, self._unset_columns), self._serialized)
         try:
-            document = stored.replaced(fields, instance, self.text_fields)
+            document = stored.replaced(fields, instance, self.text_fields, gives)
         except (TypeError, ValueError):
             if self._misreads:  # The client's own forms have caused the error.
                 _raise_misread(self._misreads[0])
@@ -195,7 +203,7 @@ class _GivenDocument:
         if stored and self.is_exact(None) and old.has_written_form:
             return merge.into(stored, stored, {})
         fields = old.merged(merge)
-        return self.written_over(old, fields, fields)
+        return self.written_over(old, fields, fields, merge.gives)
 
 
 def _given_row(db: _Cluster, rules: _FieldRules, row: object, rows: object) -> _GivenDocument:
@@ -302,6 +310,17 @@ class _StoredDocument:
                 converted = unconverted
         return converted
 
+    def _respelt(self, old: Document, gives: _Gives) -> Document:
+        """Spells the given values as the model writes them. One that a validator changes is left to the rules."""
+        dump, altered = self._before.dump, set[_Path]()
+        if self._layout.alters_values:
+            altered.update(_altered_paths(self._model, self._json(old), self._json(dump)))
+
+        def may_change(path: _Path) -> bool:
+            return gives(path) and path not in altered and not self._rules.has_rule(path)
+
+        return _with_written_spellings(self._model, old, dump, may_change, self._json)
+
     def require_excluded(self, given: Document) -> None:
         """No write of an instance changes an excluded field. That must not look as if it had."""
         names = [name for name in given if self._layout.named(name)[0].stored in self._stored]
@@ -348,10 +367,15 @@ class _StoredDocument:
 
     # ---- The kinds of writes
 
-    def replaced(self, fields: Document, instance: object, text_fields: Container[_Path]) -> Document:
+    def replaced(
+        self, fields: Document, instance: object, text_fields: Container[_Path], gives: _Gives | None
+    ) -> Document:
         old = self._in_current_format()
-        document = _merge_edits(self._layout, old, self._before.dump, fields) if old else fields
-        return self._checked(old, document, fields, instance, text_fields, fills_none=True)
+        if old and gives:
+            old = self._respelt(old, gives)
+        may_alter = self._layout.alters_values
+        document = _merge_edits(self._layout, old, self._before.dump, fields, may_alter) if old else fields
+        return self._checked(old, document, fields, instance, text_fields, fills_none=True, gives=gives)
 
     async def updated(self, collection: str, new: object) -> Document:
         """Takes the result of the function that has got instance()."""
@@ -375,7 +399,8 @@ class _StoredDocument:
         patch makes of the stored one. Without `text_fields`, the patch has given its Decimals their forms already."""
         old, stored = self._in_current_format(), self._stored or {"id": self._id}
         result = _patched_as_read(self._model, old or stored, apply, is_new=not old)
-        if old and self._before.instance is not None:
+        has_parts = any(isinstance(value, (dict, list)) for value in old.values())
+        if has_parts and self._before.instance is not None:
             shown = {**self._json(self._before.dump), "id": self._id}
             _require_same_elements(self._model, old, result, shown, _attempt(apply, shown))
         document = self._checked(old, result, result, result, text_fields, fills_none=False)
@@ -387,7 +412,7 @@ class _StoredDocument:
 
     def _checked(
         self, old: Document, document: Document, given: Document, instance: object,
-        text_fields: Container[_Path] | None, fills_none: bool,
+        text_fields: Container[_Path] | None, fills_none: bool, gives: _Gives | None = None,
     ) -> Document:
         """`document` is `old` after the program's changes, which has meant it to read as `given`."""
         def stays_text(path: _Path) -> bool:
@@ -416,7 +441,7 @@ class _StoredDocument:
         complete = self._with_defaults(document, dump, fills_none)
         if compares:
             shown = self._json(dump if complete == document else self._dump(self._read_or_explain(complete)))
-            self._require_rules(self._json(old), self._json(complete), self._json(given), shown)
+            self._require_rules(self._json(old), self._json(complete), self._json(given), shown, gives)
         return complete
 
     def _read_or_explain(self, document: Document) -> Any:
@@ -454,9 +479,11 @@ class _StoredDocument:
         of_cluster = {"id", "_id", *_stored_timestamps(self._model), *self._completed}
         return dict(fill(self._layout, document, {name: dump[name] for name in dump if name not in of_cluster}))
 
-    def _require_rules(self, old: Document, new: Document, given: Document, shown: Document) -> None:
+    def _require_rules(
+        self, old: Document, new: Document, given: Document, shown: Document, gives: _Gives | None
+    ) -> None:
         """Refuses to store `new`, which reads as `shown`, if the model changes a value and no option says which to
-        store. All arguments are JSON."""
+        store. All documents are JSON."""
         rules, before = self._rules, self._json(self._before.dump)
         masks = {
             path: _value_at(before, path) for path in _altered_paths(self._model, old, before)
@@ -473,7 +500,8 @@ class _StoredDocument:
                     f'{self._model.__name__} changes the derived "{self._field_of(path)}" again at each read, so '
                     "nothing was written. Make its validator leave its own result alone, or name the field in masked."
                 )
-            if not rules.is_masked(path) and not (stays(path) and _value_at(shown, path) == masks[path]):
+            is_left_alone = stays(path) and not (gives and gives(path))
+            if not rules.is_masked(path) and not (is_left_alone and _value_at(shown, path) == masks[path]):
                 raise self._needs_rule(path)
 
         # The program has never seen the value behind a mask, so only a new value in the same place may replace it.
@@ -583,15 +611,18 @@ def _is_assigned(path: _Path, old: Document, new: Document) -> bool:
     return is_single and not any(isinstance(step, int) for step in path)
 
 
-def _merge_edits(layout: _Layout, stored: Any, before: Any, after: Any) -> Any:
-    """Applies the difference between two dumps of a model to the stored value. Fields that the model lacks stay."""
+def _merge_edits(layout: _Layout, stored: Any, before: Any, after: Any, may_alter: bool) -> Any:
+    """Applies the difference between two dumps of a model to the stored value. Fields that the model lacks stay.
+    `may_alter` tells whether the program's code may have changed a value or a key of `before`."""
     if not all(isinstance(each, dict) for each in (stored, before, after)):
         return stored if repr(before) == repr(after) else after  # With ==, True would equal 1.
+    if not may_alter:  # A key in another spelling would stay beside the new one, and could not be removed.
+        stored = _with_written_keys(layout, stored, before)
     merged = {name: value for name, value in stored.items() if name in after or name not in before}
 
     def edited(name: str, old: Any) -> Any:
         is_new = old is _ABSENT or name not in before
-        return after[name] if is_new else _merge_edits(layout.child(name), old, before[name], after[name])
+        return after[name] if is_new else _merge_edits(layout.child(name), old, before[name], after[name], may_alter)
 
     merged.update({name: edited(name, stored.get(name, _ABSENT)) for name in after})
 

@@ -129,7 +129,7 @@ def _require_query_names(model: Any, compared: Iterable[_Steps] = (), ordered: I
         if holder.child(step).may_be_text_duration():
             raise TypeError(
                 f'{model.__name__} stores the duration "{".".join(path)}" as text, in which 9 seconds come after 10 '
-                'minutes. Give the model ser_json_timedelta="float", and store its documents again.'
+                'minutes. Give the model ser_json_timedelta="float", and put() each document again.'
             )
 
 

@@ -124,10 +124,15 @@ def test_without_rules_a_changed_field_is_refused(db, of, plain, model, write):
         CHANGES[write](db, of(model), setting(paid=10))
     assert plain.get("a") == stored
 
-    # A write that leaves the value alone needs no rule.
-    plain.put("a", {**OPEN, "note": "stays"})
-    CHANGES[write](db, of(model), setting(paid=5))
-    assert plain.get("a") == {**OPEN, "paid": 5, "note": "stays"}
+    # A write that leaves the value alone needs no rule. The others give each field, so they may mean the new value.
+    stored = plain.put("a", {**OPEN, "note": "stays"})
+    if write == "update":
+        CHANGES[write](db, of(model), setting(paid=5))
+        stored["paid"] = 5
+    else:
+        with pytest.raises(ValueError, match=r'derived=\["card"\].*masked=\["card"\]'):
+            CHANGES[write](db, of(model), setting(paid=5))
+    assert plain.get("a") == stored
 
 
 def test_another_spelling_gets_no_warning(of: Any, plain: Any, caplog: Any) -> None:
