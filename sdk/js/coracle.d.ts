@@ -185,7 +185,7 @@ type IfDated<T, Then> = [T] extends [Dates<T, never>] ? never : Then;
 export type DatedCollection<T> = Collection<Dates<T, Date | string>, Dates<T, string>>;
 
 export interface Conditions {
-  /** Write only if the document has this revision. */
+  /** Write only if the document has this revision. `undefined` throws. */
   ifRevision?: number;
   /** Write only if the document does not exist. */
   ifMissing?: boolean;
@@ -193,8 +193,8 @@ export interface Conditions {
 
 export interface Where<T> {
   /** A document that does not match this filter counts as missing, so nothing is created either. It must not be
-   *  empty. In a transaction, a write tests the stored document, and must be the only write to it. */
-  where?: Filter<T> | undefined;
+   *  empty or `undefined`. In a transaction, a write tests the stored document, and must be the only write to it. */
+  where?: Filter<T>;
 }
 
 export interface Expiry {
@@ -833,7 +833,9 @@ export interface Group {
   avg: Record<string, number | null>;
 }
 
-export interface ChangeAllOptions<T> extends Pick<ListOptions<T>, 'q' | 'search' | 'sort' | 'collation' | 'signal'> {
+export interface ChangeAllOptions<T> extends Pick<ListOptions<T>, 'search' | 'sort' | 'collation' | 'signal'> {
+  /** Words that must all occur. A blank text or `undefined` throws. */
+  q?: string;
   limit?: number | 'all';
   /** How long to wait for the response. The default is 300. */
   timeoutSeconds?: number;
@@ -898,9 +900,9 @@ type Given<T> = [T][T extends unknown ? 0 : never]; // keeps a wrong document fr
 type GivenPatch<T> = [AnyPatch<T>][T extends unknown ? 0 : never]; // Given would let a member of this union through
 /** A model sets both `T` and `N`. So a write may take either type, and a stub that knows only `T` fits. */
 type WriteTarget<T, N> = Target<T> | HasModel<unknown, N> | HasModel<unknown, T | N>;
-type ModelWhere<D> = { where?: ModelFilter<D> | undefined };
+type ModelWhere<D> = { where?: ModelFilter<D> };
 type WhereIn<C> = ModelWhere<DocumentIn<Given<C>>>;
-type WriteWhere<T, N> = { where?: Given<Filter<T>> | Given<Filter<Writes<T, N>>> | undefined };
+type WriteWhere<T, N> = { where?: Given<Filter<T>> | Given<Filter<Writes<T, N>>> };
 /** The whole call has one signal. */
 type Inner<Options> = Given<Omit<Options, 'signal'>>;
 /** A transaction cannot check a ranked search. */

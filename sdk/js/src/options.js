@@ -4,7 +4,7 @@
 import { isDate, isObjectPrototype } from './realms.js';
 
 /** The values that an argument takes. `takes` says so in an error.
- *  @typedef {{takes: string, test: (value: any) => boolean}} Kind */
+ *  @typedef {{takes: string, test: (value: any) => boolean, isCondition?: boolean}} Kind */
 
 /** @param {any} value */
 const isCount = (value) =>
@@ -30,6 +30,10 @@ export const orWord = ({ takes, test }, word) => ({
   takes: `${takes}, or '${word}'`,
   test: (value) => value === word || test(value),
 });
+
+/** Other options count as left out if they are undefined. A condition must not, since an unset variable would let the
+ *  call reach documents that it should spare. @param {Kind} kind @returns {Kind} */
+export const asCondition = (kind) => ({ ...kind, isCondition: true });
 
 /** Stands for the kind of an option that related calls have, but this one lacks. @param {string} remedy */
 export const refused = (remedy) => ({ remedy });
@@ -88,8 +92,8 @@ export const isOn = (flag) => flag === true || flag === 1 || flag === 'true';
 export const FLAG = orNull({ takes: 'true or false', test: (v) => isOn(v) || v === false || v === 0 || v === 'false' });
 export const EXPIRY = { expiresIn: orWord(COUNT, 'keep'), renew: FLAG };
 export const ADDING = { expiresIn: EXPIRY.expiresIn };
-export const DELETING = { ifRevision: COUNT };
-export const PUTTING = { ...EXPIRY, ifRevision: COUNT, ifMissing: FLAG };
+export const DELETING = { ifRevision: asCondition(COUNT) };
+export const PUTTING = { ...EXPIRY, ...DELETING, ifMissing: FLAG };
 export const PATCHING = { ...PUTTING, create: FLAG };
 /** @type {Kind} */
 export const FILTER = { takes: 'a filter, such as { tenantId: 1 }', test: isPlainObject };
@@ -146,7 +150,7 @@ export const optionsOf = (call, kinds, advice) => localOptionsOf(call, { ...kind
 /** Declares the options of a call for one document, beside `signal` and `where`.
  *  @param {string} call @param {Kinds} kinds @returns {Signature} */
 export const documentOptionsOf = (call, kinds) => ({
-  ...optionsOf(call, { ...kinds, where: FILTER }),
+  ...optionsOf(call, { ...kinds, where: asCondition(FILTER) }),
   advice: 'If it is a condition, wrap it in where, as in { where: { tenantId: 1 } }.',
 });
 
@@ -198,6 +202,9 @@ export function checkOptions(signature, options) {
       throw new TypeError(`${call} has no option "${name}". ${describeOptions(signature)} ${remedy}`.trim());
     }
     const value = options[name];
+    if (value === undefined && kind.isCondition) {
+      throw new TypeError(`The option ${name} of ${call} is undefined. Pass ${kind.takes}, or leave the option out.`);
+    }
     if (value !== undefined && !kind.test(value)) check(`The option ${name} of ${call}`, kind, value);
   }
   return /** @type {O} */ (options);

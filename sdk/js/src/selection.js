@@ -4,19 +4,19 @@ import { refuseOrderOfDurations } from './durations.js';
 import { nameOf } from './encode.js';
 import { encodeFilter, operatorsIn } from './filter.js';
 import { relatedCollections } from './joins.js';
-import { NO_JOINS, SEARCH, SORTING } from './options.js';
+import { NO_JOINS, SEARCH, SORTING, TEXT, asCondition } from './options.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Matches } from './matches.js' */
 
-export const SELECTION = { ...SEARCH, ...SORTING, ...NO_JOINS };
+export const SELECTION = { ...SEARCH, q: asCondition(TEXT), ...SORTING, ...NO_JOINS };
 export const IN_FILTER = 'If it is a condition, put it into the filter, before the options.';
 
 /** @param {'deleteAll' | 'patchAll' | 'claim'} call @param {unknown} collection @param {any} filter
  *  @param {api.ClaimOptions<any>} options @returns {Matches} */
 export function matchesOf(call, collection, filter, options) {
   const { q, search, sort, collation } = options;
-  if (q?.trim() === '' || (search && !('q' in options))) {
+  if (q?.trim() === '' || (search && q === undefined)) {
     throw new TypeError('The option q has no words, so it selects everything. Add words, or leave out q and search.');
   }
 

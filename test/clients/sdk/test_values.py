@@ -14,6 +14,11 @@ DOCUMENTS = [
     {"id": "b", "user": "ada", "n": 2, "text": "ham", "nick": "null", "address": {"city": "Oslo", "zip": "0150"}},
     {"id": "c", "user": "bob", "n": 3, "text": "spam", "http": 1, "hits": {"example.com": 1}},
 ]
+DOCUMENT_WRITES = [
+    (holder + method, "c", *body)
+    for holder in ("", "tx.")
+    for method, *body in (("put", ADA), ("patch", ADA), ("delete",))
+]
 
 
 class Call:
@@ -150,6 +155,19 @@ REFUSED = [
         Call("delete", "a", 17).names("options"),
         Call("delete", "a", if_revision=None).names("ifRevision"),
         Call("get", "a", signal=True).names("AbortSignal"),
+        # An unset variable must not drop a condition.
+        *(
+            Call(*call, where=unset).names("where")
+            for call in (*DOCUMENT_WRITES, ("get", "c"), ("read", "c"), ("time_left", "c"), ("tx.get", "c"),
+                         ("update", "c", UNDEFINED))
+            for unset in (UNDEFINED, None)
+        ),
+        *(Call(*call, if_revision=UNDEFINED).names("ifRevision") for call in DOCUMENT_WRITES),
+        *(
+            Call(*call, q=unset).names("option q")
+            for call in (("delete_all", ADA), ("patch_all", ADA, {"n": 0}), ("claim", ADA, {"n": 0}))
+            for unset in (UNDEFINED, None)
+        ),
         Call("drop", {"user": UNDEFINED}).names("deleteAll"),
     ),
 ]
