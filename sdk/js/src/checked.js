@@ -18,7 +18,8 @@ import { queryWithWhere } from './where.js';
 /** @import { Collection } from './collection.js' */
 /** @import { Transaction } from './transaction.js' */
 
-/** @typedef {api.PatchOptions & api.Where<any> & api.Timestamps & api.Abortable} WriteOptions */
+/** `batchId` is the change id of the addAll() that the write belongs to.
+ *  @typedef {api.PatchOptions & api.Where<any> & api.Timestamps & api.Abortable & {batchId?: string}} WriteOptions */
 
 /** Calls `write` with the stored document and the conditions that it is unchanged, until they hold.
  *  @template R @param {Coracle} db @param {Collection} collection @param {api.Id} id @param {WriteOptions} options

@@ -1,5 +1,6 @@
 // The documents of one collection.
 
+import { batchPreference } from './batches.js';
 import { followChanges } from './changes.js';
 import { patchChecked, putChecked } from './checked.js';
 import { paginate } from './cursor.js';
@@ -16,8 +17,8 @@ import {
 } from './model.js';
 import { encodeModelPatch } from './model_patch.js';
 import {
-  ADDING, DELETING, EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_JOINS, PATCHING, PUTTING, SORTING, TIMESTAMPS, check,
-  checkOptions, documentOptionsOf, isOn, optionsOf, orWord, refuseOptions, refused,
+  ADDING, DELETING, EXPIRY, FIELD_NAMES, FLAG, FUNCTION, INTERNAL, NO_JOINS, PATCHING, PUTTING, SORTING, TIMESTAMPS,
+  check, checkOptions, documentOptionsOf, isOn, optionsOf, orWord, refuseOptions, refused,
 } from './options.js';
 import { READ_CALLS, allPages, countQuery, eachDocument, groupsQuery, listQuery } from './queries.js';
 import { explainRead, readTogether } from './reads.js';
@@ -45,8 +46,8 @@ const CALLS = {
   read: documentOptionsOf('read()', NO_JOINS),
   timeLeft: documentOptionsOf('timeLeft()', {}),
   add: optionsOf('add()', ADDING),
-  put: documentOptionsOf('put()', { ...PUTTING, ...TIMESTAMPS }),
-  patch: documentOptionsOf('patch()', { ...PATCHING, ...TIMESTAMPS }),
+  put: documentOptionsOf('put()', { ...PUTTING, ...TIMESTAMPS, batchId: INTERNAL }),
+  patch: documentOptionsOf('patch()', { ...PATCHING, ...TIMESTAMPS, batchId: INTERNAL }),
   delete: documentOptionsOf('delete()', DELETING),
   update: documentOptionsOf('update()', {
     ...EXPIRY,
@@ -207,11 +208,12 @@ export class Collection {
 
   /** @param {string} method @param {string} path @param {unknown} body @param {WriteOptions} options */
   #write(method, path, body, options) {
-    const request = { body, headers: conditionHeaders(options), signal: options.signal };
+    const { timestamps, where, batchId, signal } = options;
+    const conditions = conditionHeaders(options);
+    const headers = batchId ? { ...conditions, Prefer: batchPreference(batchId) } : conditions;
     const parameters = writeParameters(options);
-    const { timestamps, where } = options;
     const search = queryWithWhere(where, timestamps ? { ...parameters, timestamps } : parameters);
-    return this.#db.request(method, path + search, request);
+    return this.#db.request(method, path + search, { body, headers, signal });
   }
 
   /** @param {unknown} filter @param {api.ListOptions<any>} [options] */

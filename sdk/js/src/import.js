@@ -48,8 +48,8 @@ import { alternativesOf, containsDefaults, containsNull, isTimestamp, metaOf } f
  *             isUnchanged?: boolean,
  *             key?: unknown[], group?: Map<string, ImportLine>, refusal?: object, result?: any}} ImportLine */
 
-/** All requests of one call have the same preferences. By their change id, one undo takes back all batches.
- *  @typedef {{path: string, prefer: string, fieldsSince: FieldsSince, options: api.AddAllOptions,
+/** All imports of one call have the same preferences. By their change id, one undo takes back all of the call's writes.
+ *  @typedef {{path: string, changeId: string, prefer: string, fieldsSince: FieldsSince, options: api.AddAllOptions,
  *             key?: ImportKey}} Import */
 
 // A batch must fit into the time of one attempt.
@@ -248,9 +248,9 @@ async function recognizeOwn(collection, line, signal) {
 }
 
 /** Writes each line only if its document is unchanged since the model has seen it.
- *  @param {Collection} collection @param {ImportLine[]} lines @param {api.AddAllOptions} options */
-async function writeSingly(collection, lines, { existing, expiresIn, timestamps, signal }) {
-  const options = { expiresIn, timestamps, signal };
+ *  @param {Collection} collection @param {ImportLine[]} lines @param {Import} target */
+async function writeSingly(collection, lines, { changeId, options: { existing, expiresIn, timestamps, signal } }) {
+  const options = { expiresIn, timestamps, signal, batchId: changeId };
   /** @param {ImportLine} line */
   async function write(line) {
     const document = parse(line.text);
@@ -280,7 +280,7 @@ async function writeSingly(collection, lines, { existing, expiresIn, timestamps,
 async function storeBatch(db, collection, target, batch, signal) {
   const inserted = await insertMissing(db, collection, target, batch, signal);
   const others = inserted.size > 0 ? batch.filter((line) => !inserted.has(line)) : batch;
-  await writeSingly(collection, others.filter(({ needsDocument }) => needsDocument), target.options);
+  await writeSingly(collection, others.filter(({ needsDocument }) => needsDocument), target);
   await importLines(db, collection, target, others.filter(({ needsDocument }) => !needsDocument), signal);
 }
 
@@ -526,9 +526,10 @@ export async function importDocuments(db, collection, documents, options) {
     throw new TypeError(`addAll() has got ${describeValue(documents)}, but takes an array of documents.`);
   }
   const key = by === undefined ? undefined : new ImportKey(by);
-  const prefer = `change=${newId()}, ${newAttemptId()}`;
+  const changeId = newId();
+  const prefer = `change=${changeId}, ${newAttemptId()}`;
   const path = collection.path + query({ expires_in: expiresIn, existing, by: key?.parameter, timestamps });
-  const target = { path, prefer, fieldsSince: new FieldsSince(), options: checked, key };
+  const target = { path, changeId, prefer, fieldsSince: new FieldsSince(), options: checked, key };
 
   const isPlain = key && Array.isArray(documents) && key.arePlainAndDistinct(documents);
   const isReady = isPlain && needNothingOfModel(collection, documents);

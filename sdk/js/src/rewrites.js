@@ -4,7 +4,7 @@
 // Transactions only bundle the writes: if one is refused, its writes are sent singly, and a changed document is read
 // again. By their change id, one undo takes back all of them.
 
-import { batchesOf } from './batches.js';
+import { batchPreference, batchesOf } from './batches.js';
 import { checkPatchOf } from './checked.js';
 import { MINIMAL } from './cluster.js';
 import { rejectPaths } from './dotted.js';
@@ -39,7 +39,7 @@ function withId(error, id) {
  *  @param {boolean} isDotted @param {api.PatchAllOptions<any> & api.Timestamps} options */
 export async function patchEach(db, collection, matches, patch, isDotted, options) {
   const { limit, timeoutSeconds, timestamps, signal } = options;
-  const headers = { Prefer: `${MINIMAL.Prefer}, change=${newId()}, change-kind=batch` };
+  const headers = { Prefer: `${MINIMAL.Prefer}, ${batchPreference(newId())}` };
   const expiry = writeParameters(options);
 
   /** Reads and checks matches. With `guard`, the node examines the filter as it does for a change.

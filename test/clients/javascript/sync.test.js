@@ -1,6 +1,7 @@
 // Goal: addAll() with `by` obeys a zod model. sdk/test_sync.py has the cases without models.
 
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { z } from 'zod';
@@ -72,6 +73,25 @@ test('a merge that must see its document stores each change, and skips an equal 
         await products.addAll([row], { ...merge, by });
         assert.equal(await revision(), before);
       }
+    }
+  }
+});
+
+test('one undo takes back a call, also the rows that it has written singly', async () => {
+  const model = z.object({ sku: z.string(), n: z.int() }).refine(({ n }) => n >= 0);
+  const { url, data } = cluster.leader;
+  for (const existing of ['replace', 'merge']) {
+    for (const by of ['sku', undefined]) {
+      const products = new Coracle(url).collection(`undone_${existing}_${by}`, { model });
+      await products.index('sku', { unique: true });
+      const rows = (skus, n) => skus.map((sku) => ({ id: sku, sku, n }));
+      const old = rows(['a', 'b'], 1);
+      await products.addAll(old);
+      await products.addAll(rows(['a', 'b', 'c'], 2), { by, existing });
+
+      const number = (await products.read('a')).revision;
+      execFileSync(process.env.CORACLE_BIN, ['undo', `${number}`, '--yes', '--node', url, '--data-dir', data]);
+      assert.deepEqual(await products.list().toArray(), old, products.name);
     }
   }
 });
