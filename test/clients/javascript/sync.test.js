@@ -96,6 +96,41 @@ test('one undo takes back a call, also the rows that it has written singly', asy
   }
 });
 
+test('a model that reads first changes no rule for the time to live', async () => {
+  const db = new Coracle(cluster.leader.url);
+  const plain = z.object({ sku: z.string(), n: z.int() });
+  const row = (n) => ({ id: 'a', sku: 'a', n });
+  const keeping = [
+    (items, n) => items.update('a', (old) => ({ ...old, n })),
+    (items, n) => items.put('a', row(n), { expiresIn: 'keep' }),
+    (items, n) => items.patch('a', { n }),
+    (items, n) => items.patchAll({ sku: 'a' }, { n }),
+    (items, n) => items.claim({ sku: 'a' }, { n }),
+    (items, n) => items.upsert({ sku: 'a' }, { create: { n }, update: { n } }),
+    (items, n) => items.addAll([row(n)], { existing: 'merge' }),
+    (items, n) => items.addAll([row(n)], { existing: 'merge', by: 'sku' }),
+    (items, n) => db.transaction((tx) => tx.patch(items, 'a', { n })),
+  ];
+  const removing = [
+    (items, n) => items.put('a', row(n)),
+    (items, n) => items.addAll([row(n)], { existing: 'replace' }),
+    (items, n) => items.addAll([row(n)], { existing: 'replace', by: 'sku' }),
+    (items, n) => db.transaction((tx) => tx.put(items, 'a', row(n))),
+  ];
+  for (const [name, model] of Object.entries({ none: undefined, plain, refined: plain.refine(({ n }) => n > 0) })) {
+    const items = db.collection(`expiring_${name}`, { model });
+    await items.index('sku', { unique: true });
+    for (const write of [...keeping, ...removing]) {
+      for (const n of [1, 2]) {
+        await items.put('a', row(1), { expiresIn: 86400 });
+        await write(items, n);
+        const found = [(await items.get('a')).n, Number.isFinite(await items.timeLeft('a'))];
+        assert.deepEqual(found, [n, keeping.includes(write)], `${name}, ${n}: ${write}`);
+      }
+    }
+  }
+});
+
 test('a new row gets the id that the model computes', async () => {
   const model = z.object({ id: z.uuid().default(() => randomUUID()), sku: z.string(), n: z.int() });
   const products = new Coracle(cluster.leader.url).collection('computed_ids', { model });
