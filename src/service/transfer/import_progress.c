@@ -13,13 +13,14 @@ void import_progress_init(struct import_progress *p) {
 
 size_t import_progress_memory_bytes(const struct import_progress *p) {
   return p->key.progress.capacity + ARRAY_BYTES(p->unfinished) + p->kept.capacity * p->kept.item_bytes +
-         p->kept_bytes;
+         p->kept_bytes + ARRAY_BYTES(p->failed);
 }
 
 void import_progress_close(struct import_progress *p) {
   while (p->kept.n > 0) import_progress_drop_kept(p);
   queue_close(&p->kept);
   ARRAY_CLOSE(p->unfinished);
+  ARRAY_CLOSE(p->failed);
   keyed_change_close(&p->key);
 }
 
@@ -99,12 +100,25 @@ void import_progress_count_line(struct import_progress *p, struct slice text) {
   p->read.lines_n++;
 }
 
+void import_progress_note_failure(struct import_progress *p, uint64_t line) {
+  if (p->key.has_key && p->failed.n < FAILED_LINES_MAX) *ARRAY_PUSH(p->failed) = line;
+}
+
+static bool can_list_failures(const struct import_progress *p, uint64_t failed_n) {
+  return failed_n > 0 && p->failed.n == failed_n;
+}
+
 static void write_summary(const struct import_progress *p, struct unwritten_lines counts, struct bytes *out) {
   assert(p->read.lines_n >= p->earlier.lines_n);
   put_u64(out, p->read.lines_n);
   put_u64(out, p->read.hash);
   put_u64(out, counts.failed_n);
   put_u64(out, counts.unchanged_n);
+  if (!can_list_failures(p, counts.failed_n)) return;
+
+  struct list_writer list = {.out = out};
+  for (size_t i = 0; i < p->failed.n; i++) add_run(&list, (struct run){.first = p->failed.at[i], .n = 1});
+  end_list(&list);
 }
 
 /* Stops early once the place is too long to be stored. */
@@ -180,10 +194,12 @@ static uint64_t read_batch(struct import_progress *p, struct reader *place, stru
     for (; has_failure && failure.position < position + run.n;
          has_failure = progress_next_failure(&failures, &failure)) {
       const uint64_t line = run.first + failure.position - position;
-      if (run.may_lose_race && outcome_is_overtaken(failure.outcome))
+      if (run.may_lose_race && outcome_is_overtaken(failure.outcome)) {
         *ARRAY_PUSH(p->unfinished) = (struct id_range){line, line};
-      else
+      } else {
+        import_progress_note_failure(p, line);
         failed_n++;
+      }
     }
   }
   return failed_n;
@@ -197,6 +213,9 @@ struct unwritten_lines import_progress_restore(struct import_progress *p,
   p->earlier.hash = get_u64(&summary);
   struct unwritten_lines counts = {.failed_n = get_u64(&summary)};
   counts.unchanged_n = get_u64(&summary);
+  for (struct run run = {0}; reader_left(&summary) > 0 && read_run(&summary, &run);)
+    for (uint64_t i = 0; i < run.n && i < FAILED_LINES_MAX; i++)
+      import_progress_note_failure(p, run.first + i);
   if (stored->state != PROGRESS_UNFINISHED) return counts;
 
   struct reader place = reader_of(stored->place.at, stored->place.n);
@@ -227,4 +246,15 @@ void import_progress_drop_kept(struct import_progress *p) {
   p->kept_bytes -= line->text.capacity;
   bytes_close(&line->text);
   queue_pop(&p->kept);
+}
+
+void import_progress_append_failed_lines(const struct import_progress *p, uint64_t failed_n,
+                                         struct bytes *out) {
+  if (p->earlier.lines_n == 0 || !can_list_failures(p, failed_n)) return;
+  bytes_append_string(out, ",\"failed_lines\":");
+  for (size_t i = 0; i < p->failed.n; i++) {
+    bytes_append_string(out, i == 0 ? "[" : ",");
+    bytes_append_u64(out, p->failed.at[i]);
+  }
+  bytes_append_string(out, "]");
 }

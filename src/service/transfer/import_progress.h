@@ -12,6 +12,7 @@
  *   8   their hash
  *   8   the lines that have failed, without the writes of the batch
  *   8   the lines of an import by key that have changed nothing
+ *   ... the list of those failed lines, unless there are none or over FAILED_LINES_MAX
  *
  * The place has three lists: the lines of the batch, in the order of its operations; the unfinished lines
  * that are not in the batch; and the serial ids that the import has given (import_numbers.h). The store adds
@@ -27,6 +28,8 @@
 #include "transfer/import_numbers.h"
 #include "transfer/postponed_lines.h"
 #include "writes/keyed_change.h"
+
+enum { FAILED_LINES_MAX = 2000 }; /* twice the lines of a client's batch */
 
 /* The beginning of a body. */
 struct taken_lines {
@@ -53,6 +56,7 @@ struct import_progress {
   size_t passed_n;                      /* so many of these ranges lie behind the reader */
   struct queue kept; /* of struct kept_line: the unfinished lines, until the writer has them */
   size_t kept_bytes;
+  ARRAY_OF(uint64_t) failed; /* the failed lines of all attempts; incomplete if there are too many */
 };
 
 /* Prepares an all-zero struct for an import with a key. */
@@ -64,6 +68,8 @@ void import_progress_close(struct import_progress *);
 
 /* Counts a line that the import has taken, and adds `text` to the hash. */
 void import_progress_count_line(struct import_progress *, struct slice text);
+/* Remembers a line that has failed, if the import has a key. */
+void import_progress_note_failure(struct import_progress *, uint64_t line);
 
 struct import_entry {
   const struct bulk_writer *writer;
@@ -89,5 +95,9 @@ void import_progress_keep_if_unfinished(struct import_progress *, uint64_t numbe
 /* Returns the first kept line, or NULL. It stays until import_progress_drop_kept(). */
 const struct kept_line *import_progress_next_kept(const struct import_progress *);
 void import_progress_drop_kept(struct import_progress *);
+/* Appends the field "failed_lines" to the summary of a retry, whose response lacks the earlier results. It
+ * appends nothing unless all `failed_n` lines are known. */
+void import_progress_append_failed_lines(const struct import_progress *, uint64_t failed_n,
+                                         struct bytes *out);
 
 #endif

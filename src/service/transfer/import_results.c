@@ -86,6 +86,7 @@ void results_add_final_failure(struct import *i, uint64_t line, struct shown_id 
   results_append_failure(i, out, line, id, error);
   i->early_bytes += out->n;
   i->failed++;
+  import_progress_note_failure(&i->progress, line);
 }
 
 void results_add_unwritten(struct import *i, const struct write *write) {

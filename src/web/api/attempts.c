@@ -167,6 +167,10 @@ static void begin_running(struct exchange *x, struct attempts *all, uint64_t id)
   attachment_add(x->call, &running->attachment, &running_type);
 }
 
+bool attempt_is_numbered(const struct exchange *x) {
+  return attachment_find(x->call, &running_type) != NULL;
+}
+
 bool attempt_may_propose(const struct exchange *x, struct error *error) {
   struct attachment *attachment = attachment_find(x->call, &running_type);
   if (attachment == NULL) return true;

@@ -1,7 +1,7 @@
 /* Keeps an abandoned attempt of a write from taking effect after a later attempt.
  *
  * A frozen node or a proxy may deliver a write long after its client has repeated it elsewhere. Declarations
- * and restores have no idempotency key, and an import needs none. Their clients number the attempts instead:
+ * and restores have no idempotency key, and an import may lack one. Their clients number the attempts:
  *
  *     Prefer: attempt=ID.NUMBER.STAMP
  *
@@ -28,6 +28,8 @@ enum { ATTEMPT_RESERVATIONS_MAX = 1024 };
  * earlier attempts. Otherwise the caller refuses the write with attempt_respond_stale(). */
 bool attempt_admit(struct exchange *);
 enum api_action attempt_respond_stale(const struct exchange *);
+/* Returns true if the request was admitted with a number, so that no copy of it will be. */
+bool attempt_is_numbered(const struct exchange *);
 /* Returns false if the request must propose nothing more, because a later attempt may have run. */
 bool attempt_may_propose(const struct exchange *, struct error *);
 

@@ -180,7 +180,7 @@ def test_an_import_continues_only_with_the_same_bytes(node):
     assert count(node, "orders") == 1999
 
     rest = send(body)
-    summary = {"created": 2999, "replaced": 0, "failed": 1}
+    summary = {"created": 2999, "replaced": 0, "failed": 1, "failed_lines": [11]}
     assert summary_of(rest) == summary and rest.header("idempotency-replayed") is None
     assert [json.loads(line)["line"] for line in rest.body.splitlines()[:-1]] == list(range(2001, 3001))
 
@@ -210,7 +210,7 @@ def test_a_retry_replaces_no_document_that_an_earlier_line_has_numbered(node):
     body = first + ndjson([{"id": 1, "line": 2}])
     send_part(node, path, body, len(first), key("k"), lambda: count(node, "orders") == 1)
     answer = node.request("POST", path, body, NDJSON | key("k"))
-    assert summary_of(answer) == {"created": 1, "replaced": 0, "failed": 1}
+    assert summary_of(answer) == {"created": 1, "replaced": 0, "failed": 1, "failed_lines": [2]}
     assert stored(node, "orders") == [{"id": 1, "line": 1}]
 
 
