@@ -1,7 +1,7 @@
 // Stores many documents as an import.
 //
-// It has no idempotency key. So every document has its id before it is sent, and a repeated line cannot store
-// a second copy. The attempts are numbered, so that an abandoned one cannot undo later writes.
+// import_sender.js makes each line take effect once. During an upgrade it cannot. So every document has its id before
+// it is sent, and a repeated line stores no second copy.
 //
 // A new id is a ULID, or a reserved number if the model, the list of schemas or the node's refusal says that the ids
 // are serial.
@@ -12,14 +12,13 @@
 // An import cannot depend on the stored documents. If a model needs that, the line is a put() or patch() of its own.
 // A merge whose document is missing is first sent as a plain insert, with the model's defaults.
 
-import { newAttemptId } from './attempts.js';
 import { checkPatchOf } from './checked.js';
-import { sendNotingDoubt, unknownOutcome } from './doubt.js';
+import { unknownOutcome } from './doubt.js';
 import { copyAsJson, newDocumentOf, query, segment } from './encode.js';
 import { Conflict, CoracleError, Unavailable, hasCode } from './errors.js';
-import { FieldsSince } from './fields_since.js';
 import { getByIds } from './ids.js';
 import { ImportKey, batchesOfGroups } from './import_key.js';
+import { ImportSender, LOST_FAILURE, LOST_SUCCESS } from './import_sender.js';
 import { parse, stringify } from './json.js';
 import { fetchPage } from './matches.js';
 import {
@@ -51,9 +50,8 @@ import { alternativesOf, containsDefaults, containsNull, isTimestamp, metaOf } f
  *             isUnchanged?: boolean,
  *             key?: unknown[], group?: Map<string, ImportLine>, refusal?: object, result?: any}} ImportLine */
 
-/** All imports of one call have the same preferences. By their change id, one undo takes back all of the call's writes.
- *  @typedef {{path: string, changeId: string, prefer: string, fieldsSince: FieldsSince, options: api.AddAllOptions,
- *             key?: ImportKey}} Import */
+/** @typedef {{path: string, sender: ImportSender, options: api.AddAllOptions, key?: ImportKey,
+ *             isLookup?: boolean}} Import */
 
 // A batch must fit into the time of one attempt.
 const BATCH = { count: 1000, characters: 512 * 1024 };
@@ -232,29 +230,59 @@ const isStored = (/** @type {ImportLine} */ { result }) => result?.status < 300;
 const needsRetry = (/** @type {ImportLine} */ { result }) =>
   !result || result.status === 503 || result.status === 504 || ['not_leader', 'write_conflict'].includes(result.code);
 
-/** If a proxy has cut the response, its last line is incomplete. @param {api.Reply} reply @returns {any[]} */
-const resultsOf = ({ body }) => parse(`[${body.slice(0, Math.max(body.lastIndexOf('\n'), 0)).replaceAll('\n', ',')}]`);
-
-/** Sends the lines, and gives each its result.
- *  @param {Coracle} db @param {Import} target @param {ImportLine[]} lines @param {AbortSignal} [signal] */
-async function sendLines(db, { path, prefer, fieldsSince }, lines, signal) {
-  let encoded = '';
-  for (const line of lines) encoded += `${textOfLine(line)}\n`;
-  const headers = { 'Content-Type': 'application/x-ndjson', ...fieldsSince.headers(prefer) };
-  const { reply, isRepeat } = await sendNotingDoubt(db, 'POST', path, { encoded, headers, raw: true, signal });
-  fieldsSince.note(reply);
-  for (const line of lines) line.result = undefined;
-  for (const result of resultsOf(reply)) {
-    // They name parameters for files, which addAll() does not have.
-    if (result.optional_questions) delete result.optional_questions;
-    const line = lines[result.line - 1];
-    line.result = result;
-    if (result.status < 300) line.id ??= result.id;
-  }
-  for (const line of lines) line.isInDoubt ||= isRepeat || !line.result || line.result.status === 504;
+/** @param {ImportLine} line @param {any} result */
+function noteResult(line, result) {
+  // They name parameters for files, which addAll() does not have.
+  if (result?.optional_questions) delete result.optional_questions;
+  line.result = result;
+  if (result?.status < 300) line.id ??= result.id;
 }
 
-/** Finds out whether a document that exists is the one that an earlier attempt has stored.
+/** Sends the lines, and gives each its result. @param {Import} target @param {ImportLine[]} lines */
+async function sendLines({ path, sender, isLookup }, lines) {
+  let encoded = '';
+  for (const line of lines) encoded += `${textOfLine(line)}\n`;
+  const results = new Array(lines.length);
+  const sending = isLookup ? sender.sendWithoutKey(path, encoded, results) : sender.write(path, encoded, results);
+  const isRepeat = await sending.catch((error) => {
+    results.forEach((result, i) => noteResult(lines[i], result));
+    throw error;
+  });
+  lines.forEach((line, i) => {
+    noteResult(line, results[i]);
+    line.isInDoubt ||= isRepeat || !line.result || line.result.status === 504;
+  });
+}
+
+/** @param {Collection} collection @param {Import} target @returns {Import} */
+const lookupOf = (collection, target) =>
+  ({ ...target, path: collection.path + query({ by: target.key?.parameter, find: 'ids' }), isLookup: true });
+
+/** Finds out what a lost response has said about the lines of a batch. The keys lead to the ids that the node has made.
+ *  A refused line has had no effect, so it is left to be sent again, which tells the reason.
+ *  @param {Coracle} db @param {Collection} collection @param {Import} target @param {ImportLine[]} lines */
+async function recoverResults(db, collection, target, lines) {
+  const isLost = (/** @type {ImportLine} */ { result }) => result === LOST_SUCCESS || result === LOST_FAILURE;
+  if (!lines.some(isLost)) return;
+  if (lines.some(({ id, group }) => id === undefined || group)) {
+    const found = lines.map((line) => ({ ...line }));
+    await importLines(db, collection, lookupOf(collection, target), found, target.options.signal);
+    for (const [i, { id, result }] of found.entries()) {
+      if (lines[i].result === LOST_SUCCESS) lines[i].id = id;
+      // Without the rest of its group, such a line would be stored.
+      if (lines[i].result === LOST_FAILURE && result.code === 'key_repeated') lines[i].result = result;
+    }
+  }
+
+  // A line must not overwrite a later one with its id.
+  const lastStored = new Map(lines.filter(isStored).map(({ id, index }) => [String(id), index]));
+  for (const line of lines) {
+    const isOvertaken = line.id !== undefined && (lastStored.get(String(line.id)) ?? -1) > line.index;
+    if (line.result === LOST_FAILURE && !isOvertaken) line.result = undefined;
+  }
+}
+
+/** Finds out whether a document that exists is the one that an attempt without an idempotency key has stored.
  *  @param {Collection} collection @param {ImportLine} line @param {AbortSignal} [signal] */
 async function recognizeOwn(collection, line, signal) {
   const read = async () => stringify((await collection.get(line.id, { signal })) ?? null);
@@ -265,8 +293,8 @@ async function recognizeOwn(collection, line, signal) {
 
 /** Writes each line only if its document is unchanged since the model has seen it.
  *  @param {Collection} collection @param {ImportLine[]} lines @param {Import} target */
-async function writeSingly(collection, lines, { changeId, options: { existing, expiresIn, timestamps, signal } }) {
-  const options = { expiresIn, timestamps, signal, batchId: changeId };
+async function writeSingly(collection, lines, { sender, options: { existing, expiresIn, timestamps, signal } }) {
+  const options = { expiresIn, timestamps, signal, batchId: sender.changeId };
   /** @param {ImportLine} line */
   async function write(line) {
     const document = parse(line.text);
@@ -324,12 +352,15 @@ async function insertMissing(db, collection, target, batch, signal) {
 async function importLines(db, collection, target, all, signal) {
   let deadline;
   for (let lines = all, failures = 0; lines.length > 0; failures++) {
-    await sendLines(db, target, lines, signal);
+    await sendLines(target, lines);
+    await recoverResults(db, collection, target, lines);
     const existing = lines.filter(({ isInDoubt, result }) => isInDoubt && result?.code === 'document_exists');
     const withoutModel = db.collection(collection.name);
     if (!target.key) await Promise.all(existing.map((line) => recognizeOwn(withoutModel, line, signal)));
-    // Without the rest of its group, a line with a repeated key would be stored.
-    const groups = new Set(lines.filter((line) => line.group && needsRetry(line)).map(({ group }) => group));
+    // Without the rest of its group, a line with a repeated key would be stored. An idempotency key has settled that.
+    const isSettled = target.sender.usesKeys && !target.isLookup;
+    const undecided = isSettled ? [] : lines.filter((line) => line.group && needsRetry(line));
+    const groups = new Set(undecided.map(({ group }) => group));
     lines = lines.filter((line) => needsRetry(line) || groups.has(line.group));
     if (lines.length === 0) return;
     deadline ??= now() + db.retrySeconds * 1000;
@@ -438,10 +469,10 @@ async function storeLines(db, collection, target, lines, signal) {
 /** Adds to an error which documents are stored, and which were refused.
  *  @param {CoracleError} cause @param {ImportLine[]} lines */
 function withProgress(cause, lines) {
-  const isUnknown = lines.some((line) => line.isInDoubt && !isStored(line));
+  const isUnknown = lines.some((line) => (isStored(line) ? line.id === undefined : line.isInDoubt));
   const error = isUnknown && cause.code === 'unavailable' ? unknownOutcome(cause.message, cause) : cause;
   error.outcomeUnknown ||= isUnknown;
-  error.problem.ids = lines.map((line) => (isStored(line) ? line.id : null));
+  error.problem.ids = lines.map((line) => (isStored(line) ? line.id ?? null : null));
   error.problem.failures = lines.flatMap((line, index) =>
     isStored(line) || needsRetry(line) ? [] : [{ ...line.result, line: undefined, index, id: line.id }],
   );
@@ -457,11 +488,12 @@ function needNothingOfModel(collection, rows) {
 }
 
 /** Sends an array of plain objects with distinct keys, and encodes each batch in one call. It stops at the first batch
- *  that is not stored whole, and returns the ids before it. The other rows then take the usual way.
- *  @param {Coracle} db @param {Import} target @param {object[]} rows */
-async function sendPlainRows(db, { path, prefer, fieldsSince, options: { signal } }, rows) {
+ *  that is not stored whole, or lacks an id. It returns the ids before that batch, and the batch's results. The other
+ *  rows then take the usual way.
+ *  @param {Import} target @param {object[]} rows */
+async function sendPlainRows({ path, sender }, rows) {
   const { count, characters } = BATCH_BY_KEY;
-  const sent = { ids: /** @type {api.Id[]} */ ([]), isNextInDoubt: false };
+  const sent = { ids: /** @type {api.Id[]} */ ([]), results: /** @type {any[]} */ ([]), isInDoubt: false };
   const bodies = [];
   try {
     for (let start = 0; start < rows.length; start += count) bodies.push(stringify(rows.slice(start, start + count)));
@@ -471,23 +503,33 @@ async function sendPlainRows(db, { path, prefer, fieldsSince, options: { signal 
   if (bodies.some(({ length }) => length > characters)) return sent;
 
   for (const encoded of bodies) {
-    const headers = { 'Content-Type': 'application/x-ndjson', ...fieldsSince.headers(prefer) };
-    const options = { encoded, headers, raw: true, signal };
-    const { reply, isRepeat } = await sendNotingDoubt(db, 'POST', path, options).catch((error) => {
+    const results = new Array(Math.min(count, rows.length - sent.ids.length)).fill(undefined);
+    const isRepeat = await sender.write(path, encoded, results).catch((error) => {
       if (error instanceof CoracleError) {
         Object.assign(error.problem, { ids: rows.map((_, i) => sent.ids[i] ?? null), failures: [] });
       }
       throw error;
     });
-    const results = resultsOf(fieldsSince.note(reply));
-    const isWhole = results.length === Math.min(count, rows.length - sent.ids.length);
-    if (!isWhole || results.some(({ line, status }, i) => line !== i + 1 || status >= 300)) {
-      sent.isNextInDoubt = isRepeat || !isWhole || results.some(({ status }) => status === 504);
-      break;
+    if (!results.every((result) => result?.status < 300 && result !== LOST_SUCCESS)) {
+      return { ...sent, results, isInDoubt: isRepeat || results.some((result) => !result || result.status === 504) };
     }
     for (const { id } of results) sent.ids.push(id);
   }
   return sent;
+}
+
+/** Gives the lines the results of sendPlainRows(), so that no stored row is sent again.
+ *  @param {Coracle} db @param {Collection} collection @param {Import} target @param {ImportLine[]} lines
+ *  @param {Awaited<ReturnType<typeof sendPlainRows>>} sent */
+async function continuePlainRows(db, collection, target, lines, { ids, results, isInDoubt }) {
+  for (const [i, id] of ids.entries()) Object.assign(lines[i], { id, result: { status: 200 } });
+  const batch = lines.slice(ids.length, ids.length + results.length);
+  for (const [i, line] of batch.entries()) {
+    noteResult(line, results[i]);
+    if (needsRetry(line)) line.result = undefined;
+    line.isInDoubt = isInDoubt;
+  }
+  await recoverResults(db, collection, target, batch);
 }
 
 /** Returns the node's result for the key of each document: the status 200 with its id, 404, or a refusal.
@@ -505,9 +547,8 @@ async function findIds(db, collection, target, key, documents) {
     }
     return line;
   });
-  const path = collection.path + query({ by: key.parameter, find: 'ids' });
   for (const batch of batchesOfGroups(lines.filter(({ refusal, result }) => !refusal && !result), BATCH_OF_KEYS)) {
-    await importLines(db, collection, { ...target, path }, batch, target.options.signal);
+    await importLines(db, collection, lookupOf(collection, target), batch, target.options.signal);
   }
   return lines.map(({ refusal, result }) => refusal ?? result);
 }
@@ -526,7 +567,12 @@ async function linesOfDocuments(db, collection, target, documents) {
 /** Throws unless all lines are stored. @param {ImportLine[]} lines */
 function idsOfStored(lines) {
   const failed = lines.filter((line) => !isStored(line));
-  if (failed.length === 0) return lines.map(({ id }) => id);
+  if (failed.length === 0) {
+    const lost = lines.find(({ id }) => id === undefined);
+    if (!lost) return lines.map(({ id }) => id);
+    const detail = `addAll() has stored all documents, but cannot tell the id of the one at index ${lost.index}.`;
+    throw withProgress(unknownOutcome(`${detail} A response was lost, and no document has its key any more.`), lines);
+  }
   const { id, index, result } = failed[0];
   const first = id === undefined ? `has the index ${index}` : `is "${id}"`;
   const detail = `Of ${lines.length} documents, ${failed.length} are not stored. The first ${first}:`;
@@ -542,25 +588,20 @@ export async function importDocuments(db, collection, documents, options) {
     throw new TypeError(`addAll() has got ${describeValue(documents)}, but takes an array of documents.`);
   }
   const key = by === undefined ? undefined : new ImportKey(by);
-  const changeId = newId();
-  const prefer = `change=${changeId}, ${newAttemptId()}`;
   const path = collection.path + query({ expires_in: expiresIn, existing, by: key?.parameter, timestamps });
-  const target = { path, changeId, prefer, fieldsSince: new FieldsSince(), options: checked, key };
+  const target = { path, sender: new ImportSender(db, signal), options: checked, key };
 
   const isPlain = key && Array.isArray(documents) && key.arePlainAndDistinct(documents);
   const isReady = isPlain && needNothingOfModel(collection, documents);
-  const sent = isReady ? await sendPlainRows(db, target, documents) : undefined;
+  const sent = isReady ? await sendPlainRows(target, documents) : undefined;
   if (sent && sent.ids.length === documents.length) return sent.ids;
 
   const lines = await linesOfDocuments(db, collection, target, documents);
   await checkAgainstStored(db, collection, lines, checked);
   if (lines.some(({ result }) => result)) throw withProgress(refusalOf(lines), lines);
-  if (sent) {
-    for (const [i, id] of sent.ids.entries()) Object.assign(lines[i], { id, result: { status: 200 } });
-    for (const line of lines.slice(sent.ids.length).slice(0, BATCH_BY_KEY.count)) line.isInDoubt = sent.isNextInDoubt;
-  }
 
   try {
+    if (sent) await continuePlainRows(db, collection, target, lines, sent);
     await storeLines(db, collection, target, lines, signal);
   } catch (error) {
     throw error instanceof CoracleError ? withProgress(error, lines) : error;
