@@ -32,6 +32,13 @@ def test_only_a_saved_backup_counts(source, tmp_path):
     assert node.view()["last_backup"]
 
 
+def test_a_redirected_backup_is_not_for_all_users(source, tmp_path):
+    with open(tmp_path / "all", "w") as output:
+        os.fchmod(output.fileno(), 0o644)
+        run(tmp_path, "backup", "--node", source[1].address, stdout=output, status=0)
+    assert (tmp_path / "all").stat().st_mode & 0o777 == 0o640
+
+
 @pytest.mark.parametrize("end, status", [("whole", 200), ("at a follower", 200), ("broken", None), ("revoked", 401)])
 def test_a_restore_closes_the_cluster_first(source, make_cluster, tmp_path, end, status):
     command(*source, "token", "set", "anyone", "--may", "nothing", "--yes")
@@ -70,3 +77,24 @@ def test_the_option_closed_holds_in_backups_and_restores(source, make_cluster, t
     for place in source, closed:
         command(*place, "restore", tmp_path / "closed", "--existing", "replace")
         assert place[1].get("/v1/collections/items/a").status == 401
+
+
+@pytest.mark.parametrize("options", [[], ["--closed"]], ids=["stored", "option"])
+def test_a_readers_backup_without_tokens_closes_another_cluster(make_cluster, tmp_path, options):
+    cluster, other = make_cluster(1, options).start(), make_cluster(1).start()
+    source, target = (cluster, cluster.nodes[0].wait_ready()), (other, other.wait_leader())
+    command(*source, "put", "items", "a", "{}")
+    reader = command(*source, "token", "add", "reader", "--may", "read").stdout.strip()
+    if not options:
+        command(*source, "token", "set", "anyone", "--may", "nothing", "--yes")
+    run(tmp_path, "backup", "--node", source[1].address, tmp_path / "all", status=0, CORACLE_TOKEN=reader)
+    assert "but no tokens" in run(tmp_path, "restore", "--check", tmp_path / "all", status=0).stdout
+
+    done = command(*target, "restore", tmp_path / "all")
+    assert "anyone now has: --may nothing" in done.stdout
+    assert target[1].get("/v1/collections/items/a").status == 401
+
+    # Its own cluster keeps what the operator has allowed since, so there the permission to write is enough.
+    command(*source, "token", "set", "anyone", "--may", "write", "--yes")
+    run(tmp_path, "restore", "--node", source[1].address, "--existing=replace", tmp_path / "all", status=0)
+    assert source[1].get("/v1/collections/items/a").status == 200
