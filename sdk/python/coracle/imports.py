@@ -1,5 +1,5 @@
-"""Stores many documents as imports. They have no idempotency key, so the ids make a repetition safe.
-The attempts are numbered, so that an abandoned one cannot undo later writes.
+"""Stores many documents as imports. import_sender.py makes each line take effect once. During an upgrade it cannot, so
+the ids make a repetition safe.
 
 With `by`, the key takes the place of the id: the node makes the ids, and leaves a repeated line's document alone. If a
 model needs the stored documents, they are found first."""
@@ -13,14 +13,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, cast
 
 from .arguments import _name, _query, _rows_of, _segment
-from .attempts import _new_attempt_id
 from .clock import _backoff_seconds, _new_id
 from .cluster import _Cluster
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _unavailable
 from .field_rules import _FieldRules
-from .fields_since import _FieldsSince
 from .filters import _encode_filter
 from .import_keys import _ImportKey
+from .import_sender import _LOST_FAILURE, _LOST_SUCCESS, _ImportBatch, _ImportSender
 from .matches import _collection_path
 from .merges import _Merge
 from .microseconds import _knowing_digits, _UnknownDigits
@@ -89,14 +88,13 @@ class _Import:
         self._path = _collection_path(collection)
         self._key = None if options["by"] is None else _ImportKey(db, rules.model, options["by"])
         existing, by = None if self._reads_first else self._existing, self._key and self._key.parameter
-        self._url = self._path + _query(**{**options, "existing": existing, "by": by})
+        self._sender = _ImportSender(db, self._path + _query(**{**options, "existing": existing, "by": by}))
         self._lines: list[_Line] = []
         self._ids: list[str | int | None] = []  # The ids of the documents that are stored.
         self._failures: list[Document] = []
         self._missing_parents: dict[int, str] = {}  # Each of these lines refers to a missing id of this collection.
         self._in_doubt: set[int] = set()  # An attempt may have stored these lines.
-        self._change = f"change={_new_id()}"  # With this id, an undo takes all batches back together.
-        self._attempt_id, self._fields_since = _new_attempt_id(), _FieldsSince()
+        self._lost_ids: list[int] = []  # These lines are stored, but their ids are unknown.
 
         self._dependents: dict[str, list[_Dependent]] = {}  # by their ids; the last line of each is sent for all
         self._rewrites: dict[int, _Rewrite] = {}  # The documents of these lines are stored already.
@@ -104,13 +102,16 @@ class _Import:
         self._unfound: dict[int, _Dependent] = {}  # Their keys have yet to find their documents, or have found none.
         self._refused: set[int] = set()  # These lines have failed because of their keys, and are not sent.
         self.stored_n = 0  # The first lines, which send_plain_rows() has stored.
+        self._last_plain: _ImportBatch | None = None  # It has sent these next lines too, but they need a closer look.
+        self._permanent: set[str] = set()  # The keys have found these documents without a time to live.
         self._renews = "expires_in" in options
         of_writes = {name: value for name, value in options.items() if name not in ("existing", "by")}
-        self._rewriter = _Rewriter(db, _Query(collection, _encode_filter({}), {}), of_writes, self._change)
+        self._rewriter = _Rewriter(db, _Query(collection, _encode_filter({}), {}), of_writes, self._sender.change)
 
     async def send_plain_rows(self, rows: Sequence[Any]) -> int:
         """Sends a list of dicts with distinct keys, and encodes each batch in one call. It stops at the first batch
-        that is not stored whole, and returns the number of rows before it. The others then take the usual way."""
+        that is not stored whole, or lacks an id, and returns the number of rows before it. The others then take the
+        usual way."""
         if self._rules.model or not self._key or not self._key.are_plain_and_distinct(rows):
             return 0
         try:
@@ -122,24 +123,16 @@ class _Import:
             return 0
 
         for start, body in zip(starts, bodies):
-            count = min(_BATCH_LINES_MAX, len(rows) - start)
-            headers = self._fields_since.headers(self._change, self._attempt_id)
+            batch = _ImportBatch(body, min(_BATCH_LINES_MAX, len(rows) - start))
             try:
-                reply = await self._db._request(
-                    "POST", self._url, _Encoded(body, is_ndjson=True), headers=headers, retry="never",
-                    caller_repeats=self._db.retry_seconds > 0,
-                )
+                await self._sender.send(batch, self._db.retry_seconds)
             except CoracleError as error:
-                if not (isinstance(error, Unavailable) and error.outcome_unknown):
-                    error.problem.update(ids=[*self._ids, *[None] * (len(rows) - start)], failures=[])
-                    raise
-                self._in_doubt.update(range(start, start + count))
-                break
-            results = self._fields_since.note(reply).body
-            ids = [each["id"] for line, each in enumerate(results, 1) if each["status"] < 300 and each["line"] == line]
-            if len(results) < count or (len(ids) < count and any(each["status"] == 504 for each in results)):
-                self._in_doubt.update(range(start, start + count))
-            if len(ids) < count:
+                error.problem.update(ids=[*self._ids, *[None] * (len(rows) - start)], failures=[])
+                raise
+            results = (batch.results.get(line, _LOST_FAILURE) for line in range(1, batch.count + 1))
+            ids = [each["id"] for each in results if each["status"] < 300 and each is not _LOST_SUCCESS]
+            if len(ids) < batch.count:
+                self._last_plain = batch
                 break
             self._ids += ids
 
@@ -201,11 +194,12 @@ class _Import:
             number: _Line(number, None, _stringify(key.part_of(each.given.fields)) + "\n", False)
             for number, each in self._unfound.items()
         }
-        url = self._path + _query(by=key.parameter, find="documents")
         for batch in self._batches(parts, parts, _FOUND_LINES_MAX, _BATCH_CHARACTERS_MAX):
-            for line, result in zip(batch, await self._find(url, batch)):
+            for line, result in zip(batch, await self._find(key, "documents", batch)):
                 if result["status"] == 200:
                     rows[self._aim_at(line.number, result["id"])] = result
+                    if "expires" not in result:
+                        self._permanent.add(str(result["id"]))
                 elif result["status"] != 404:
                     self._note_failure(self._lines[line.number], result)
                     self._refused.add(line.number)
@@ -222,13 +216,14 @@ class _Import:
                 self._lines[number], self._unnumbered[number] = line._replace(is_given_id=False), given
         return rows
 
-    async def _find(self, url: str, batch: list[_Line]) -> list[Document]:
+    async def _find(self, key: _ImportKey, wanted: str, batch: list[_Line]) -> list[Document]:
         """A lookup has no effect, so it is repeated until one response has all results."""
+        url, fields_since = self._path + _query(by=key.parameter, find=wanted), self._sender.fields_since
         body = _Encoded("".join(line.text for line in batch), is_ndjson=True)
         deadline = time.monotonic() + self._db.retry_seconds
         for failures in itertools.count():
-            reply = await self._db._request("POST", url, body, headers=self._fields_since.headers(), retry="plain")
-            results: list[Document] = self._fields_since.note(reply).body
+            reply = await self._db._request("POST", url, body, headers=fields_since.headers(), retry="plain")
+            results: list[Document] = fields_since.note(reply).body
             if len(results) == len(batch) and not any(map(_needs_retry, results)):
                 break
             if time.monotonic() >= deadline:
@@ -278,7 +273,10 @@ class _Import:
     def _write_for(self, id: str, stored: Document | None) -> tuple[str, object] | None:
         """A merge is a patch, since it keeps the document's time to live."""
         result = self._result_for(id, stored)
-        may_skip, merges = self._key is not None and not self._renews, self._existing == "merge"
+        merges = self._existing == "merge"
+        # A replacement removes a time to live. If the document is read again, it may have got one.
+        may_skip = self._key is not None and not self._renews and (merges or id in self._permanent)
+        self._permanent.discard(id)
         if stored is None or not (may_skip or merges):
             return "put", result
 
@@ -307,6 +305,8 @@ class _Import:
 
     def _note_stored(self, line: _Line) -> None:
         self._ids[line.number] = line.id
+        if line.id is None:
+            self._lost_ids.append(line.number)
         for each in self._dependents.get(str(line.id), ()) if self._dependents else ():
             self._ids[each.number] = self._lines[each.number].id
 
@@ -322,10 +322,14 @@ class _Import:
             replaced = {each.number for dependents in self._dependents.values() for each in dependents[:-1]}
             left_out = replaced | self._refused
             numbers = range(self.stored_n, len(self._lines))
+            if sent := self._last_plain:
+                await self._store([self._lines[number] for number in numbers[:sent.count]], sent)
+                numbers = numbers[sent.count:]
             await self._send([number for number in numbers if number not in left_out])
             await self._repeat_orphans()
         except CoracleError as error:
             error.problem.update(ids=self._ids, failures=self._failures)
+            error.outcome_unknown |= bool(self._lost_ids)
             raise
         if self._failures:
             self._failures.sort(key=lambda failure: int(failure["index"]))
@@ -335,7 +339,17 @@ class _Import:
                 f"The first of them has the index {first['index']}."
             )
             problem = {"code": "import_incomplete", "detail": detail, "ids": self._ids, "failures": self._failures}
-            raise (Conflict if first["status"] == 409 else CoracleError)({**problem, "problem": first})
+            refusal = (Conflict if first["status"] == 409 else CoracleError)({**problem, "problem": first})
+            refusal.outcome_unknown = bool(self._lost_ids)
+            raise refusal
+        if self._lost_ids:
+            detail = (
+                f"add_all() has stored all documents, but cannot tell the id of the one at index {self._lost_ids[0]}. "
+                "A response was lost, and no document has its key any more."
+            )
+            unknown = Unavailable({"code": "outcome_unknown", "detail": detail, "ids": self._ids, "failures": []})
+            unknown.outcome_unknown = True
+            raise unknown
         return cast("list[str | int]", self._ids)
 
     def _give_new_ids(self) -> None:
@@ -432,33 +446,61 @@ class _Import:
             self._missing_parents[line.number] = str(result["other_id"])
         self._failures.append({"index": line.number, "id": None if line.id is _PENDING_ID else line.id, **problem})
 
-    async def _store(self, batch: list[_Line]) -> None:
+    async def _send_batch(self, batch: list[_Line], seconds_left: float) -> _ImportBatch:
+        sent = _ImportBatch("".join(line.text for line in batch), len(batch))
+        try:
+            await self._sender.send(sent, seconds_left)
+        except CoracleError as error:
+            error.outcome_unknown |= any(line.number in self._in_doubt for line in batch)
+            for number, result in sent.results.items():
+                if result["status"] < 300:
+                    self._note_success(batch[number - 1], result)
+            raise
+        return sent
+
+    def _note_success(self, line: _Line, result: Document) -> None:
+        self._note_stored(line if line.id is not None else line._replace(id=result["id"]))
+
+    async def _recover_results(self, batch: list[_Line], results: dict[int, Document]) -> set[int]:
+        """Finds out what a lost response has said. The keys lead to the ids that the node has made. A refused line has
+        had no effect, so sending it again tells the reason. This returns such lines."""
+        if not any(result is _LOST_SUCCESS or result is _LOST_FAILURE for result in results.values()):
+            return set()
+        try:
+            found = await self._find(self._key, "ids", batch) if self._key else []
+        except CoracleError as error:
+            error.outcome_unknown = True
+            raise
+        for number, result in enumerate(found, 1):
+            # Without the rest of its group, a line with a repeated key would be stored.
+            is_repeated = results[number] is _LOST_FAILURE and result.get("code") == "key_repeated"
+            if is_repeated or (results[number] is _LOST_SUCCESS and result["status"] == 200):
+                results[number] = result
+
+        # A line must not overwrite a later one with its id.
+        lines = list(enumerate(batch, 1))
+        last_stored = {str(line.id): n for n, line in lines if line.id is not None and results[n]["status"] < 300}
+        return {x.number for n, x in lines if results[n] is _LOST_FAILURE and last_stored.get(str(x.id), 0) < n}
+
+    async def _store(self, batch: list[_Line], sent: _ImportBatch | None = None) -> None:
+        """With `sent`, the first attempt is made already."""
+        sent = sent or await self._send_batch(batch, self._db.retry_seconds)
         deadline, failures = time.monotonic() + self._db.retry_seconds, 0
         extended = deadline + self._db.attempt_seconds
         while True:
-            body = _Encoded("".join(line.text for line in batch), is_ndjson=True)
-            cause: Exception = ConnectionError("The response has ended early.")
-            left = deadline - time.monotonic()
-            headers = self._fields_since.headers(self._change, self._attempt_id)
-            try:
-                reply = await self._db._request(
-                    "POST", self._url, body, headers=headers, retry="never",
-                    retry_seconds=max(left, self._db.retry_seconds), caller_repeats=left > 0,
-                )
-                results = {result.get("line"): result for result in self._fields_since.note(reply).body}
-            except Unavailable as error:
-                if not error.outcome_unknown:
-                    error.outcome_unknown = any(line.number in self._in_doubt for line in batch)
-                    raise
-                results, cause = {}, error.__cause__ if isinstance(error.__cause__, Exception) else error
-                if isinstance(cause, _Silence):
-                    deadline = extended
+            sent = sent or await self._send_batch(batch, deadline - time.monotonic())
+            results, cause, sent = sent.results, sent.cause, None
+            if isinstance(cause, _Silence):
+                deadline = extended
             again, unnumbered = [], {}
-            undecided = self._undecided_groups(batch, results)
+            if self._sender.uses_keys:
+                undecided = await self._recover_results(batch, results)
+            else:
+                undecided = self._undecided_groups(batch, results)
             for number, line in enumerate(batch, 1):
                 result = results.get(number)
                 if result is not None and result["status"] < 300 and line.number not in undecided:
-                    self._note_stored(line if line.id is not None else line._replace(id=result["id"]))
+                    self._note_success(line, result)
                     continue
                 if result is None or result["status"] == 504:
                     self._in_doubt.add(line.number)

@@ -68,7 +68,7 @@ def test_lost_responses(plain: Any, proxy: Any) -> None:
     assert notes.add({})["id"] == 1
     proxy.once("POST .*/ids/next", lambda: plain.add({"id": 3, "text": "given"}))
     assert notes.add_all([{"text": "a"}, {"text": "b"}]) == [2, 4]
-    proxy.once(f"POST .*/{plain.name}$", "lose")
+    proxy.once(f"POST .*/{plain.name}[?]", "lose")
     assert notes.add_all([{"text": "c"}]) == [5]
     assert [each["text"] for each in plain.list()] == ["a", "given", "b", "c"]
     plain.remove_schema()

@@ -32,7 +32,7 @@ def add_with_serial_ids(client: Any, proxy: Any, name: str) -> None:
     assert call("add", {"n": 2}) == {"id": 2, "n": 2}
 
     # The given id comes in the second batch. The reservation and the first numbered batch lose their responses.
-    proxy.once("POST .*/ids/next", lambda: proxy.once(f"POST /v1/collections/{name}$", "lose"))
+    proxy.once("POST .*/ids/next", lambda: proxy.once(f"POST /v1/collections/{name}[?]", "lose"))
     *ids, given = call("add_all", [{"n": n} for n in range(1001)] + [{"id": 50}])
     assert given == 50 < ids[0] and ids == list(range(ids[0], ids[0] + 1001))
     assert [each["id"] for each in call("list", {})] == [1, 2, 50, *ids]

@@ -183,3 +183,14 @@ def test_instances_without_a_model(db, name):
     for wrong in ([], 7, ""):
         with pytest.raises(TypeError, match="by"):
             readings.add_all([], by=wrong)
+
+
+@pytest.mark.parametrize("model", [None, Product, Checked])
+@pytest.mark.parametrize("existing", ["replace", "merge"])
+def test_only_a_replacement_ends_the_time_to_live_of_an_equal_row(db, name, model, existing):
+    products = db.collection(name, model=model)
+    products.schema(Product, table=True)
+    products.index("sku", unique=True)
+    (id,) = products.add_all([{"sku": "a", "price": 1}], expires_in=86400)
+    assert products.add_all([{"sku": "a", "price": 1}], by="sku", existing=existing) == [id]
+    assert (products.time_left(id) > 86400) == (existing == "replace")
