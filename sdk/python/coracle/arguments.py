@@ -150,8 +150,20 @@ def _timestamps_option(timestamps: object) -> dict[str, Any]:
     return {"timestamps": timestamps} if timestamps else {}
 
 
+class _LeftOut:
+    """The default of a condition. None is refused, since an unset variable must not drop the condition."""
+
+    def __repr__(self) -> str:
+        return "<no condition>"
+
+
+_LEFT_OUT: Any = _LeftOut()
+
+
 def _conditions(if_revision: object, if_missing: object = False) -> dict[str, str]:
-    headers = {} if if_revision is None else {"If-Match": f'"{_count("if_revision", if_revision)}"'}
+    if if_revision is None:
+        raise TypeError("if_revision is None, so any version would match. Give it a revision, or leave it out.")
+    headers = {} if if_revision is _LEFT_OUT else {"If-Match": f'"{_count("if_revision", if_revision)}"'}
     if if_missing is not False and _flag("if_missing", if_missing):
         headers["If-None-Match"] = "*"
     return headers

@@ -11,8 +11,8 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterat
 from typing import TYPE_CHECKING, Any, Literal, cast
 
 from .arguments import (
-    Expiry, Fields, Id, Timestamps, _conditions, _count, _fields, _flag, _function, _name, _positive, _query, _segment,
-    _timeout, _timestamps_option, _write_options, _wrong,
+    _LEFT_OUT, Expiry, Fields, Id, Timestamps, _conditions, _count, _fields, _flag, _function, _name, _positive, _query,
+    _segment, _timeout, _timestamps_option, _write_options, _wrong,
 )
 from .buckets import Buckets
 from .calls import _R, _Awaiting, _Blocking, _call, _loop
@@ -170,7 +170,7 @@ class _Collection(_Named[T]):
     @_exact_times
     async def put(
         self, id: Id, document: T, *, expires_in: Expiry = None, renew: bool | None = None,
-        if_revision: int | None = None, if_missing: bool = False, timestamps: Timestamps = None,
+        if_revision: int = _LEFT_OUT, if_missing: bool = False, timestamps: Timestamps = None,
         where: Filter = _NO_WHERE,
     ) -> T:
         """Creates or replaces the document. Without `expires_in`, it becomes permanent. With timestamps="keep", here
@@ -210,7 +210,7 @@ class _Collection(_Named[T]):
                 if await turn.give_way([key]):
                     continue
 
-                unchanged = _conditions(reply.revision) if reply else _conditions(None, True)
+                unchanged = _conditions(reply.revision) if reply else _conditions(_LEFT_OUT, True)
                 try:
                     result = await send(body, conditions or unchanged)
                     turn.succeed({}, [key])
@@ -225,7 +225,7 @@ class _Collection(_Named[T]):
     @_exact_times
     async def patch(
         self, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None, renew: bool | None = None,
-        if_revision: int | None = None, timestamps: Timestamps = None, where: Filter = _NO_WHERE,
+        if_revision: int = _LEFT_OUT, timestamps: Timestamps = None, where: Filter = _NO_WHERE,
     ) -> T | None:
         """Sets fields; None removes one, unless a table allows null there, or the model's field takes None and has
         another default. Returns the patched document, or None if the response was lost, and its replay has no body.
@@ -314,7 +314,7 @@ class _Collection(_Named[T]):
 
     @_call
     @_exact_times
-    async def delete(self, id: Id, *, if_revision: int | None = None, where: Filter = _NO_WHERE) -> bool:
+    async def delete(self, id: Id, *, if_revision: int = _LEFT_OUT, where: Filter = _NO_WHERE) -> bool:
         """Returns whether the document existed."""
         with _ignoring("document_not_found"):
             await self._db._request("DELETE", self._url(id, where), headers=_conditions(if_revision))
@@ -481,7 +481,7 @@ class _Collection(_Named[T]):
     @_exact_times_in_bulk
     async def patch_all(
         self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None,
-        limit: int | Literal["all"] = "all", q: str | None = None, search: Fields = None, expires_in: Expiry = None,
+        limit: int | Literal["all"] = "all", q: str = _LEFT_OUT, search: Fields = None, expires_in: Expiry = None,
         renew: bool | None = None, timestamps: Timestamps = None, timeout_seconds: float = 300,
     ) -> int:
         """Returns the number of changed documents. This is no transaction. If a node fails, the call continues at
@@ -544,7 +544,7 @@ class _Collection(_Named[T]):
     @_exact_times
     async def delete_all(
         self, filter: Filter, *, sort: Fields = None, collation: Collation = None, limit: int | Literal["all"] = "all",
-        q: str | None = None, search: Fields = None, atomic: bool = True, timeout_seconds: float = 300,
+        q: str = _LEFT_OUT, search: Fields = None, atomic: bool = True, timeout_seconds: float = 300,
     ) -> int:
         """Like patch_all(). An empty filter is an error. Each match is deleted together with all that its references
         cascade to. If that is too much for one write, atomic=False deletes in steps, children first."""
@@ -576,7 +576,7 @@ class _Collection(_Named[T]):
     @_call
     @_exact_times_in_bulk
     async def claim(
-        self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None, q: str | None = None,
+        self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None, q: str = _LEFT_OUT,
         search: Fields = None, expires_in: Expiry = None, renew: bool | None = None, timestamps: Timestamps = None,
     ) -> tuple[T, int] | None:
         """Patches the first matching document that no other client is about to change. Returns it with its revision,

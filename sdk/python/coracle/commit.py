@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from .arguments import _conditions, _query, _segment
+from .arguments import _LEFT_OUT, _conditions, _query, _segment
 from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
 from .errors import CoracleError, Document, Unavailable
@@ -24,7 +24,8 @@ _REFUSALS_OF_FORM = ("needs_ordered_writes", "unique_index_needed")
 
 
 def _operation(
-    method: str, collection: str, id: object, if_revision: object = None, if_missing: object = False, /, **fields: Any
+    method: str, collection: str, id: object, if_revision: object = _LEFT_OUT, if_missing: object = False, /,
+    **fields: Any,
 ) -> Document:
     for header, value in _conditions(if_revision, if_missing).items():
         fields[header.lower().replace("-", "_")] = value

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, Optional, TypeVar, Union
 from urllib.parse import unquote
 
-from .arguments import Id, _collection_name, _fields, _flag, _optional_count, _query, _segment, _wrong
+from .arguments import _LEFT_OUT, Id, _collection_name, _fields, _flag, _optional_count, _query, _segment, _wrong
 from .buckets import _encode_buckets
 from .calls import _R
 from .cluster import _Cluster
@@ -245,8 +245,9 @@ def _matches_to_change(
     db: _Cluster, collection: object, filter: object, q: object, search: object, sort: object, collation: object
 ) -> _Query:
     """A change needs a filter, and an empty search box must not change everything."""
-    if isinstance(q, str) and not (q := q.strip()):
-        raise TypeError("q is blank, so it would select every document. Give it a word, or leave it out.")
+    if q is None or (isinstance(q, str) and not (q := q.strip())):
+        raise TypeError("q is blank or None, so it would select every document. Give it a word, or leave it out.")
+    q = None if q is _LEFT_OUT else q
     if q is None and search is not None:
         raise TypeError("search only names the fields in which q is looked for, but q is missing.")
     name, selection = _collection_name(collection), _encode_filter(filter, db._time_format, _model_of(collection))

@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
+from .arguments import _LEFT_OUT
 from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
 from .commit import _operation
@@ -56,7 +57,7 @@ class _Rewriter:
         write = make(row["document"] if row else None)
         if write is None:
             return _Rewrite(id, make, None)
-        conditions = row["revision"] if row else None, not row
+        conditions = row["revision"] if row else _LEFT_OUT, not row
         operation = _operation(write[0], self._query.collection, id, *conditions, body=write[1], **self._options)
         return _Rewrite(id, make, _stringify(operation, self._db._time_format))
 

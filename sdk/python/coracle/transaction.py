@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any, Literal, Optional, TypeVar, cast
 from urllib.parse import unquote
 
 from .arguments import (
-    Expiry, Fields, Id, Timestamps, _collection_name, _count, _fields, _flag, _function, _name, _rows_of, _segment,
-    _timestamps_option, _write_options,
+    _LEFT_OUT, Expiry, Fields, Id, Timestamps, _collection_name, _count, _fields, _flag, _function, _name, _rows_of,
+    _segment, _timestamps_option, _write_options,
 )
 from .buckets import Buckets
 from .calls import _Awaiting, _Blocking, _call
@@ -508,7 +508,7 @@ class _Transaction:
     @_exact_times_in_write
     def put(
         self, collection: _Source, id: Id, document: _Storable, *, expires_in: Expiry = None,
-        renew: bool | None = None, if_revision: int | None = None, if_missing: bool = False,
+        renew: bool | None = None, if_revision: int = _LEFT_OUT, if_missing: bool = False,
         where: Filter = _NO_WHERE,
     ) -> None:
         """With `where`, here and in patch() and delete(), the commit fails unless the stored document matches. Such a
@@ -529,7 +529,7 @@ class _Transaction:
     @_exact_times_in_write
     def patch(
         self, collection: _Source, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None,
-        renew: bool | None = None, if_revision: int | None = None, where: Filter = _NO_WHERE,
+        renew: bool | None = None, if_revision: int = _LEFT_OUT, where: Filter = _NO_WHERE,
     ) -> None:
         patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew, create)
         options |= _filter_of_write(self._db, _model_of(collection), where)
@@ -537,7 +537,7 @@ class _Transaction:
 
     def _patch(
         self, collection: _Source, id: Id, changes: Patch, patch: _CollectionPatch, options: Document,
-        if_revision: int | None = None,
+        if_revision: int = _LEFT_OUT,
     ) -> None:
         needs_read = patch.needs_read(id if "create" in options else None)
         self._append("patch", collection, id, if_revision, body=patch.body, **options)
@@ -561,7 +561,7 @@ class _Transaction:
 
     @_exact_times_in_write
     def delete(
-        self, collection: _Source, id: Id, *, if_revision: int | None = None, where: Filter = _NO_WHERE
+        self, collection: _Source, id: Id, *, if_revision: int = _LEFT_OUT, where: Filter = _NO_WHERE
     ) -> None:
         self._append("delete", collection, id, if_revision, **_filter_of_write(self._db, _model_of(collection), where))
         self._is_partial.pop((_collection_name(collection), _name(id)), None)  # It has no fields left to lose.
@@ -571,7 +571,7 @@ class _Transaction:
     @_required
     async def patch_all(
         self, collection: _Source, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None,
-        limit: int | Literal["all"] = "all", q: str | None = None, search: Fields = None, expires_in: Expiry = None,
+        limit: int | Literal["all"] = "all", q: str = _LEFT_OUT, search: Fields = None, expires_in: Expiry = None,
         renew: bool | None = None,
     ) -> int:
         """Lists the matches, patches each, and returns their number. If it fails, as with transaction_too_large
@@ -597,7 +597,7 @@ class _Transaction:
     @_required
     async def delete_all(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        limit: int | Literal["all"] = "all", q: str | None = None, search: Fields = None,
+        limit: int | Literal["all"] = "all", q: str = _LEFT_OUT, search: Fields = None,
     ) -> int:
         """Like patch_all(). An empty filter is an error."""
         query = _matches_to_change(self._db, collection, filter, q, search, sort, collation)

@@ -108,6 +108,8 @@ REFUSED = [
       for method in ("put", "patch", "tx.put") for wrong in (True, -1, 1.5, "1h", NAN, DATE)),
     *(Call(method, "a", if_revision=wrong).names("if_revision")
       for method in ("delete", "tx.delete") for wrong in (False, "", '1", "2', {"revision": 1})),
+    *(Call(*call, if_revision=None).names("if_revision") for call in DOCUMENT_WRITES),
+    *(Call(*call, q=None).names("q") for call in (("delete_all", ADA), ("patch_all", ADA, ADA), ("claim", ADA, ADA))),
     Call("put", "a", {}, if_missing="no").names("if_missing"),
     Call("patch", "z", {}, create="no").names("create"),
     Call("patch", "a", {}, expires_in=60, renew="no").names("renew"),
@@ -153,7 +155,6 @@ REFUSED = [
         Call("put", "a", {}, PROMISE).names("await"),
         Call("put", "a", {}, expires_in=None).names("expiresIn"),
         Call("delete", "a", 17).names("options"),
-        Call("delete", "a", if_revision=None).names("ifRevision"),
         Call("get", "a", signal=True).names("AbortSignal"),
         # An unset variable must not drop a condition.
         *(
@@ -164,9 +165,8 @@ REFUSED = [
         ),
         *(Call(*call, if_revision=UNDEFINED).names("ifRevision") for call in DOCUMENT_WRITES),
         *(
-            Call(*call, q=unset).names("option q")
+            Call(*call, q=UNDEFINED).names("option q")
             for call in (("delete_all", ADA), ("patch_all", ADA, {"n": 0}), ("claim", ADA, {"n": 0}))
-            for unset in (UNDEFINED, None)
         ),
         Call("drop", {"user": UNDEFINED}).names("deleteAll"),
     ),
