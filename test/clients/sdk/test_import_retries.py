@@ -103,7 +103,8 @@ def test_an_unfinished_upgrade_gets_imports_without_a_key(connect, make_cluster,
     unpack("log", cluster.nodes[0].data_dir)
     node = wait_raised(cluster.start())
     call, _ = methods_of(connect([node], retry_seconds=0), name)
-    assert len(call("add_all", [{"text": "x" * 500_000}, {"text": "x" * 1_000_000}])) == call("count") == 2
+    call("index", "n", unique=True)
+    assert len(call("add_all", [{"n": -n, "text": "x" * 1_000_000} for n in range(3)], by="n")) == call("count") == 3
 
     with Proxy(node) as proxy:
         threading.Thread(target=proxy.serve_forever, args=[0.01], daemon=True).start()
@@ -111,7 +112,7 @@ def test_an_unfinished_upgrade_gets_imports_without_a_key(connect, make_cluster,
         proxy.once("POST (?!.*summary)", "lose")
         error = fail("add_all", [{"id": "own"}, {}, {"id": "own", "n": 1}])
         proxy.shutdown()
-    assert failures_of(error) == [(2, "document_exists")] and call("count") == 4 and not proxy.rules
+    assert failures_of(error) == [(2, "document_exists")] and call("count") == 5 and not proxy.rules
 
 
 def test_a_full_node_takes_what_needs_no_space(connect, make_cluster, name):
