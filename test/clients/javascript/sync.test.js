@@ -1,6 +1,7 @@
 // Goal: addAll() with `by` obeys a zod model. sdk/test_sync.py has the cases without models.
 
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { z } from 'zod';
@@ -71,6 +72,60 @@ test('a merge that must see its document stores each change, and skips an equal 
         const before = await revision();
         await products.addAll([row], { ...merge, by });
         assert.equal(await revision(), before);
+      }
+    }
+  }
+});
+
+test('one undo takes back a call, also the rows that it has written singly', async () => {
+  const model = z.object({ sku: z.string(), n: z.int() }).refine(({ n }) => n >= 0);
+  const { url, data } = cluster.leader;
+  for (const existing of ['replace', 'merge']) {
+    for (const by of ['sku', undefined]) {
+      const products = new Coracle(url).collection(`undone_${existing}_${by}`, { model });
+      await products.index('sku', { unique: true });
+      const rows = (skus, n) => skus.map((sku) => ({ id: sku, sku, n }));
+      const old = rows(['a', 'b'], 1);
+      await products.addAll(old);
+      await products.addAll(rows(['a', 'b', 'c'], 2), { by, existing });
+
+      const number = (await products.read('a')).revision;
+      execFileSync(process.env.CORACLE_BIN, ['undo', `${number}`, '--yes', '--node', url, '--data-dir', data]);
+      assert.deepEqual(await products.list().toArray(), old, products.name);
+    }
+  }
+});
+
+test('a model that reads first changes no rule for the time to live', async () => {
+  const db = new Coracle(cluster.leader.url);
+  const plain = z.object({ sku: z.string(), n: z.int() });
+  const row = (n) => ({ id: 'a', sku: 'a', n });
+  const keeping = [
+    (items, n) => items.update('a', (old) => ({ ...old, n })),
+    (items, n) => items.put('a', row(n), { expiresIn: 'keep' }),
+    (items, n) => items.patch('a', { n }),
+    (items, n) => items.patchAll({ sku: 'a' }, { n }),
+    (items, n) => items.claim({ sku: 'a' }, { n }),
+    (items, n) => items.upsert({ sku: 'a' }, { create: { n }, update: { n } }),
+    (items, n) => items.addAll([row(n)], { existing: 'merge' }),
+    (items, n) => items.addAll([row(n)], { existing: 'merge', by: 'sku' }),
+    (items, n) => db.transaction((tx) => tx.patch(items, 'a', { n })),
+  ];
+  const removing = [
+    (items, n) => items.put('a', row(n)),
+    (items, n) => items.addAll([row(n)], { existing: 'replace' }),
+    (items, n) => items.addAll([row(n)], { existing: 'replace', by: 'sku' }),
+    (items, n) => db.transaction((tx) => tx.put(items, 'a', row(n))),
+  ];
+  for (const [name, model] of Object.entries({ none: undefined, plain, refined: plain.refine(({ n }) => n > 0) })) {
+    const items = db.collection(`expiring_${name}`, { model });
+    await items.index('sku', { unique: true });
+    for (const write of [...keeping, ...removing]) {
+      for (const n of [1, 2]) {
+        await items.put('a', row(1), { expiresIn: 86400 });
+        await write(items, n);
+        const found = [(await items.get('a')).n, Number.isFinite(await items.timeLeft('a'))];
+        assert.deepEqual(found, [n, keeping.includes(write)], `${name}, ${n}: ${write}`);
       }
     }
   }

@@ -14,6 +14,11 @@ DOCUMENTS = [
     {"id": "b", "user": "ada", "n": 2, "text": "ham", "nick": "null", "address": {"city": "Oslo", "zip": "0150"}},
     {"id": "c", "user": "bob", "n": 3, "text": "spam", "http": 1, "hits": {"example.com": 1}},
 ]
+DOCUMENT_WRITES = [
+    (holder + method, "c", *body)
+    for holder in ("", "tx.")
+    for method, *body in (("put", ADA), ("patch", ADA), ("delete",))
+]
 
 
 class Call:
@@ -103,6 +108,8 @@ REFUSED = [
       for method in ("put", "patch", "tx.put") for wrong in (True, -1, 1.5, "1h", NAN, DATE)),
     *(Call(method, "a", if_revision=wrong).names("if_revision")
       for method in ("delete", "tx.delete") for wrong in (False, "", '1", "2', {"revision": 1})),
+    *(Call(*call, if_revision=None).names("if_revision") for call in DOCUMENT_WRITES),
+    *(Call(*call, q=None).names("q") for call in (("delete_all", ADA), ("patch_all", ADA, ADA), ("claim", ADA, ADA))),
     Call("put", "a", {}, if_missing="no").names("if_missing"),
     Call("patch", "z", {}, create="no").names("create"),
     Call("patch", "a", {}, expires_in=60, renew="no").names("renew"),
@@ -148,8 +155,19 @@ REFUSED = [
         Call("put", "a", {}, PROMISE).names("await"),
         Call("put", "a", {}, expires_in=None).names("expiresIn"),
         Call("delete", "a", 17).names("options"),
-        Call("delete", "a", if_revision=None).names("ifRevision"),
         Call("get", "a", signal=True).names("AbortSignal"),
+        # An unset variable must not drop a condition.
+        *(
+            Call(*call, where=unset).names("where")
+            for call in (*DOCUMENT_WRITES, ("get", "c"), ("read", "c"), ("time_left", "c"), ("tx.get", "c"),
+                         ("update", "c", UNDEFINED))
+            for unset in (UNDEFINED, None)
+        ),
+        *(Call(*call, if_revision=UNDEFINED).names("ifRevision") for call in DOCUMENT_WRITES),
+        *(
+            Call(*call, q=UNDEFINED).names("option q")
+            for call in (("delete_all", ADA), ("patch_all", ADA, {"n": 0}), ("claim", ADA, {"n": 0}))
+        ),
         Call("drop", {"user": UNDEFINED}).names("deleteAll"),
     ),
 ]
