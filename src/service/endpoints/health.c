@@ -445,7 +445,7 @@ static void add_table_finding(struct finding_list *out, const struct health_repo
 }
 
 /* A client that may not see the names gets one finding for all. The note in a schema tells an undo's number,
- * but not the options of a long form. */
+ * but no other options. */
 static void add_undo_findings(struct finding_list *out, const struct health_report_inputs *facts) {
   const size_t listed_n =
       smaller_of(facts->interim_schemas_n, facts->sees_names ? HEALTH_INTERIM_SCHEMAS_MAX : 1);
@@ -465,7 +465,7 @@ static void add_undo_findings(struct finding_list *out, const struct health_repo
     if (number != 0)
       bytes_printf(&remedy, "finish it with 'coracle undo %" PRIu64 "' on a node's host", number);
     else
-      bytes_append_string(&remedy, "repeat its 'coracle undo' command, with the same revisions");
+      bytes_append_string(&remedy, "repeat its 'coracle undo' command, with the same options");
     add_finding(out, "undo_unfinished", WARNING, NULL,
                 "%s has the interim schema of an undo, so it may lack documents, rules and indexes. Unless "
                 "the undo is still running, %s.",

@@ -229,8 +229,7 @@ def test_an_undo_has_stopped_halfway(make_cluster, options):
 
     (problem,) = [line for line in check(node) if "undo" in line]
     assert problem.startswith("The collection members has the interim schema")
-    assert ("'coracle history members'" if options else f"finish it with 'coracle {printed}'") in problem
-    assert printed in run(node.folder, "history", "members", "--data-dir", node.data_dir, "--output=text").stdout
+    assert ("with the same options" if options else f"finish it with 'coracle {printed}'") in problem
     command(*undo)
     assert int(command("count", "members")) == 3000
     assert [line for line in check(node) if "undo" in line] == []
