@@ -280,6 +280,7 @@ def test_an_idempotency_key_survives_the_leader(make_cluster, more):
     ((answer, attempts),) = interrupt(cluster, "kill", [(has_begun, *request)])
     feed.node = cluster.wait_leader()
     wanted = {"created": count // 3, "replaced": count // 3, "unchanged": count // 3, "failed": 1}
+    wanted["failed_lines"] = [count + 1]
     assert attempts > 1 and summary_of(answer) == wanted == summary_of(feed.node.request(*request))
     assert sorted(feed.rows("sku", "v")) == [(sku, 1) for sku in range(count)]
     catch_up(feed.node)
