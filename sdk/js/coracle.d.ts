@@ -800,7 +800,7 @@ export interface Periods {
   /** A moment, or a day such as `'2026-01-01'`. */
   from: Date | string;
   to: Date | string;
-  /** The field holds numbers since 1970. By default it holds ISO 8601 times in UTC, or plain dates. */
+  /** The field holds numbers since 1970. By default it holds ISO 8601 times, or plain dates. */
   epoch?: 'seconds' | 'milliseconds' | undefined;
 }
 

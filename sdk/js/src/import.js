@@ -284,7 +284,7 @@ async function writeSingly(collection, lines, { sender, options: { existing, exp
     const document = parse(line.text);
     try {
       if (existing === 'merge') await collection.patch(line.id, document, { create: true, ...options });
-      else await collection.put(line.id, document, { ...options, expiresIn: expiresIn ?? 'keep' }); // as an import does
+      else await collection.put(line.id, document, options);
       line.result = { status: 200 };
     } catch (/** @type {any} */ error) {
       line.isInDoubt ||= error instanceof CoracleError && error.outcomeUnknown;

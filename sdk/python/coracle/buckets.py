@@ -26,7 +26,7 @@ _PERIOD_NAME_LENGTHS = {"day": 10, "week": 10, "month": 7, "year": 4}
 class Periods:
     """The periods of a calendar, from the one that has `first` to the one that has `last`. Weeks begin on Monday.
 
-    The field holds ISO 8601 times in UTC or plain dates, or with `epoch` numbers since 1970."""
+    The field holds ISO 8601 times or plain dates, or with `epoch` numbers since 1970."""
 
     _coracle_kind = "periods"
     every: Literal["day", "week", "month", "year"]

@@ -33,6 +33,7 @@ class _ImportBatch:
     def __init__(self, text: str, count: int) -> None:
         self.text, self.count = text, count
         self.results: dict[int, Document] = {}  # by their lines, from 1
+        self.is_whole = False  # The last response has a result for each line.
         self.cause: Exception = ConnectionError("The response has ended early.")  # of missing results
 
 
@@ -68,7 +69,7 @@ class _ImportSender:
                 error.outcome_unknown |= failures > 0
                 raise
             if summary:
-                if failures or len(batch.results) < batch.count:
+                if not batch.is_whole:
                     _fill_from_summary(request, batch, summary)
                 return
 
@@ -100,6 +101,7 @@ class _ImportSender:
         is_result = lines and "line" in lines[-1] and lines[-1].get("code") != "change_interrupted"
         last = lines.pop() if lines and not is_result else {}
         batch.results.update({result["line"]: result for result in lines})
+        batch.is_whole = len(lines) == batch.count
         return last.get("summary")
 
 

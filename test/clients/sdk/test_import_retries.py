@@ -51,6 +51,14 @@ def test_only_the_refused_rows_are_sent_again(connect, cluster, proxy, name, oth
     assert stored(cluster, name) == [{"id": "b"}, {"id": "taken", "n": 0}]
 
 
+def test_the_first_attempt_never_arrives(connect, proxy, name, other):
+    _, fail = methods_of(connect([proxy]), name)
+    other("PUT", "/taken", {"n": 0})
+    proxy.once(IMPORT, "keep")
+    error = fail("add_all", [{"id": "a"}, {"id": "taken"}])
+    assert error["problem"]["ids"] == ["a", None] and failures_of(error) == [(1, "document_exists")]
+
+
 def test_a_refused_row_does_not_overtake_a_later_one(connect, cluster, proxy, name, other):
     _, fail = methods_of(connect([proxy]), name)
     other("PUT", "/indexes/n?unique=true")
