@@ -56,7 +56,7 @@ bool group_layout_of(struct group_layout *l, const struct grouping *g, const str
   for (size_t i = 0; i < fields_n; i++)
     if (field_wildcard_steps(fields[i]).n > 0) return false;
   if (!place_grouped_fields(l, g, fields, fields_n)) return false;
-  if (g->fields_n > 0 && !grouping_divides_by_bytes(g, forms[l->part_of[0]])) return false;
+  if (g->edges_n > 0 && (g->converted_forms & forms[l->part_of[0]]) != 0) return false;
   l->totals = place_totals(l, g, fields, fields_n, forms);
   count_leading_parts(l);
   return l->totals != TOTALS_IN_DOCUMENTS || g->fields_n > 0;

@@ -252,6 +252,17 @@ static const char *check_edge(const struct grouping *g, size_t i) {
   return NULL;
 }
 
+/* Returns the forms of the times that a valid edge cannot divide by their bytes. */
+static uint32_t forms_converted_for_edge(const struct grouping *g, size_t i) {
+  struct value_key key;
+  read_edge(g, i, &key);
+  if (key.bytes[0] != KEY_STRING) return 0;
+  /* A time with fewer digits than the edge has its Z where that has a digit, and so would sort after it. */
+  const size_t digits_n =
+      iso_time_read((struct slice){(const char *)key.bytes + 1, key.n - 1U}, false).fraction.n;
+  return (uint32_t)(bit_at(FORM_ZONED) | bits_below(smaller_of(digits_n, FORM_DIGITS_MAX)) << FORM_Z);
+}
+
 static bool reject_size_of_edges(struct bytes *message) {
   bytes_printf(
       message,
@@ -291,9 +302,11 @@ bool grouping_read_edges(struct grouping *g, struct slice list, const uint8_t se
   for (struct json_cursor all = json_open(array); json_next_element(&all, &edge); g->edges_n++) {
     g->edges[g->edges_n] = edge;
     const char *fault = check_edge(g, g->edges_n);
-    if (fault == NULL) continue;
-    bytes_printf(message, "In the parameter buckets, the edge %.*s %s.", (int)edge.n, edge.at, fault);
-    return false;
+    if (fault != NULL) {
+      bytes_printf(message, "In the parameter buckets, the edge %.*s %s.", (int)edge.n, edge.at, fault);
+      return false;
+    }
+    g->converted_forms |= forms_converted_for_edge(g, g->edges_n);
   }
   return true;
 }
@@ -317,25 +330,21 @@ static size_t count_edges_as_text(const struct grouping *g, struct slice key, si
 size_t grouping_count_edges(const struct grouping *g, struct slice value, size_t *budget) {
   struct value_key key, edge;
   value_key_of(&key, value); /* a value may be long, so it is read only once */
-  value_key_convert_to_utc(&key, UINT32_C(1) << FORM_ZONED);
+  value_key_convert_to_utc(&key, g->converted_forms);
   const size_t n = count_edges_as_text(g, value_key_slice(&key), budget);
   return n + (n < g->edges_n && slice_equal(read_edge(g, n, &edge), value_key_slice(&key)));
 }
 
-bool grouping_divides_by_bytes(const struct grouping *g, uint32_t forms) {
-  return g->edges_n == 0 || json_type(g->edges[0]) != JSON_STRING || (forms >> FORM_ZONED & 1) == 0;
-}
-
-uint64_t grouping_find_rows_with_offsets(const struct grouping *g, struct json_columns columns, uint64_t rows,
-                                         size_t *budget) {
+uint64_t grouping_find_converted_rows(const struct grouping *g, struct json_columns columns, uint64_t rows,
+                                      size_t *budget) {
   enum { TIME_UNITS = 8 };
   const struct json_column *column = columns.by_path[g->columns[0].field.path];
-  if (grouping_divides_by_bytes(g, FORMS_ALL)) return 0;
-  rows &= column->rows[ROWS_TEXTS] & ~column->rows[ROWS_UTC];
+  rows &= g->converted_forms != 0 ? column->rows[ROWS_TEXTS] : 0;
+  if ((g->converted_forms & FORMS_UTC) == 0) rows &= ~column->rows[ROWS_UTC];
   budget_spend(budget, TIME_UNITS * bits_count(rows));
   FOR_EACH_BIT (i, rows) {
     const struct slice string = column_value(column, columns.bases, i);
-    if (grouping_divides_by_bytes(g, forms_of_text((struct slice){string.at + 1, string.n - 2})))
+    if ((forms_of_text((struct slice){string.at + 1, string.n - 2}) & g->converted_forms) == 0)
       rows &= ~bit_at(i);
   }
   return rows;

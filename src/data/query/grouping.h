@@ -71,7 +71,8 @@ struct grouping {
   /* If there are edges, the first field's values are grouped into the buckets between them. */
   struct slice *edges; /* ascending JSON numbers or strings, which point into `edges_text`; owned */
   size_t edges_n;
-  struct bytes edges_text; /* owned */
+  struct bytes edges_text;  /* owned */
+  uint32_t converted_forms; /* of the times whose bytes do not tell their buckets; see filter/iso_time.h */
 };
 
 /* Fills a zeroed grouping. `lists` has the fields of each kind, and `sort` columns such as -sum.price. Any of
@@ -86,11 +87,9 @@ size_t grouping_memory_bytes(const struct grouping *);
 
 /* Returns how many edges are at or before a value. With none or all of them, the value is in no bucket. */
 size_t grouping_count_edges(const struct grouping *, struct slice value, size_t *budget);
-/* Returns true if the bytes of strings in these forms (filter/iso_time.h) tell their buckets. */
-bool grouping_divides_by_bytes(const struct grouping *, uint32_t forms);
 /* Returns those of the rows whose bytes do not tell their buckets. */
-uint64_t grouping_find_rows_with_offsets(const struct grouping *, struct json_columns, uint64_t rows,
-                                         size_t *budget);
+uint64_t grouping_find_converted_rows(const struct grouping *, struct json_columns, uint64_t rows,
+                                      size_t *budget);
 /* Compares a column's rows with an edge. `less` are before its bucket. Unusual values are in no set. */
 struct compared_rows grouping_compare_with_edge(const struct grouping *, size_t edge,
                                                 const struct json_column *, const void *bases, uint64_t rows);

@@ -805,7 +805,7 @@ uint64_t groups_add_rows(struct groups *g, struct json_columns columns, uint64_t
     struct row_keys keys;
     memset(keys.bytes, 0, sizeof keys.bytes);
     if (grouping->edges_n > 0) {
-      rows &= ~grouping_find_rows_with_offsets(grouping, columns, rows, budget);
+      rows &= ~grouping_find_converted_rows(grouping, columns, rows, budget);
       rows = begin_keys_with_buckets(g, &keys, columns, rows, 0, grouping->edges_n, budget);
     }
     const size_t first_plain_field = grouping->edges_n > 0 ? 1 : 0;

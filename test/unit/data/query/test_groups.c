@@ -151,6 +151,8 @@ TEST(times_with_zones_count_by_their_instants) {
     expect(&c, "group=at&buckets=2026-03-01T08:45%2B09:00,2026-03-01T00:00:00.000Z,2026-02-28T19:10-05:00",
            "[{'group':{'at':'2026-03-01T00:00:00.000Z'},'count':4},"
            "{'group':{'at':'2026-03-01T08:45+09:00'},'count':2},{'group':{},'count':2}]");
+    expect(&c, "k:eq=2&group=at&buckets=2026-03,2026-03-01T00:00:00.250Z,2027-01",
+           "[{'group':{'at':'2026-03'},'count':3},{'group':{'at':'2026-03-01T00:00:00.250Z'},'count':1}]");
   }
   expect_refusal(&c, "group=at&buckets=2026-03-01T00:00Z,2026-03-01T01:00%2B01:00", "is not greater");
   client_close(&c);
