@@ -11,6 +11,7 @@ from urllib.parse import quote
 MISSING = object()
 RANGES = {"lt": (-1,), "lte": (-1, 0), "gt": (1,), "gte": (0, 1)}
 NEGATIONS = {"ne": "eq", "notIn": "eq", "notContains": "contains"}
+JSON_NUMBER = re.compile(r"-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?")
 NUMERIC = re.compile(r"[+-]?(\d+\.?\d*|\.\d+)")
 PERIOD = re.compile(r"\d{4}(-\d\d){0,2}")
 TIME = re.compile(r"(\d{4}-\d\d-\d\d)([T ])(\d\d:\d\d(?::\d\d)?)(\.\d+)?(Z| UTC| ?[+-]\d\d(?::?\d\d)?)?")
@@ -198,10 +199,11 @@ def may_spell_operand(c, value):
     if isinstance(value, (list, dict)):
         return isinstance(value, list) and len(value) > 0
     if not isinstance(value, str):
-        return meets(c, text_of(value)) or meets(c, str(value))
+        numbers = [json.loads(each) for each in c.values if isinstance(each, str) and JSON_NUMBER.fullmatch(each)]
+        return meets(c, text_of(value)) or meets(c, str(value)) or (kind_of(value) == "number" and value in numbers)
     if value.lower() in ("true", "false"):
         return meets(c, value.lower() == "true")
-    return bool(re.fullmatch(r"-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?", value)) and meets(c, json.loads(value))
+    return bool(JSON_NUMBER.fullmatch(value)) and meets(c, json.loads(value))
 
 
 def positive_of(c):

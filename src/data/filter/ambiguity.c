@@ -302,6 +302,13 @@ static bool may_spell_operand(const struct condition *c, struct slice value) {
     return !slice_is(text, "null") && json_check_syntax(text) && condition_has_operand(c, text);
   }
 
+  /* A long list has only the texts of its strings. */
+  for (size_t i = 0; type == JSON_NUMBER && c->set == NULL && i < c->operands_n; i++) {
+    const struct slice text = json_trim(slice_of_bytes(&c->operands[i].text));
+    if (text.n > SCALAR_BYTES_MAX || !json_check_syntax(text) || json_type(text) != JSON_NUMBER) continue;
+    if (json_numbers_equal(text, value)) return true;
+  }
+
   char quoted[SCALAR_BYTES_MAX + sizeof "\"\""];
   snprintf(quoted, sizeof quoted, "\"%.*s\"", (int)value.n, value.at);
   if (condition_has_operand(c, slice_of(quoted))) return true;
@@ -339,9 +346,8 @@ void ambiguity_append_value(struct slice text, struct bytes *out) {
   if (n < text.n) bytes_append_string(out, "...");
 }
 
-static void explain_type(const struct found_ambiguity *found, struct bytes *message) {
-  const struct condition *c = found->condition;
-  const enum json_type type = json_type(found->value);
+static void explain_type(const struct condition *c, struct slice value, struct bytes *message) {
+  const enum json_type type = json_type(value);
   bytes_append_string(message,
                       ". The filter negates values of another type, so it would not spare this one. ");
   if (c->op == OPERATOR_EQ_CONTAINER && c->operands[0].type == JSON_ARRAY)
@@ -357,14 +363,24 @@ static void explain_type(const struct found_ambiguity *found, struct bytes *mess
     bytes_append_string(message, "Write true or false, in lower case and without quotes. ");
   else
     bytes_append_string(message, "Write the filter's value in the stored type. ");
-  if (c->field.n == 0) return;
-  if (found->kind == AMBIGUITY_TYPE)
+  if (c->field.n > 0)
     bytes_append_string(message, "If you do mean values of other types, add the alternative isNull, as in "
                                  "{\"$or\":[{FIELD:{\"isNull\":true}},{FIELD:{\"ne\":VALUE}}]}.");
-  else if (type == JSON_ARRAY)
-    bytes_append_string(message, "To take arrays too, add the alternative {\"FIELD.0\":{\"exists\":true}}.");
-  else
-    bytes_append_string(message, "To take this value too, add an alternative that equals it.");
+}
+
+/* The field has values of several types, so the filter must go on sparing its own. */
+static void explain_spelling(const struct condition *c, struct slice value, struct bytes *message) {
+  if (json_type(value) != JSON_ARRAY) {
+    bytes_append_string(message,
+                        ". The filter negates that value in another type. To spare both, name both in "
+                        "notIn. To take this one, add an alternative that equals it.");
+    return;
+  }
+  bytes_append_string(message,
+                      ". The filter negates single values, so it would spare no array that has them. "
+                      "To spare all arrays, also require exists=false for ");
+  condition_append_field(c, message);
+  bytes_append_string(message, ".0. To take all arrays, add an alternative with exists=true for that path.");
 }
 
 void ambiguity_explain(const struct found_ambiguity *found, struct bytes *message) {
@@ -382,8 +398,12 @@ void ambiguity_explain(const struct found_ambiguity *found, struct bytes *messag
   }
   bytes_append_string(message, " is ");
   ambiguity_append_value(found->value, message);
-  if (found->kind == AMBIGUITY_TYPE || found->kind == AMBIGUITY_SPELLING) {
-    explain_type(found, message);
+  if (found->kind == AMBIGUITY_TYPE) {
+    explain_type(c, found->value, message);
+    return;
+  }
+  if (found->kind == AMBIGUITY_SPELLING) {
+    explain_spelling(c, found->value, message);
     return;
   }
   if (found->kind == AMBIGUITY_EMPTY) {
