@@ -169,7 +169,8 @@ bool csv_append_converted_form(struct slice text, bool omits_year, struct bytes 
     bytes_append_string(out, "-");
   }
   /* Excel saves a date's time without its seconds. */
-  if (key.has_time) bytes_append_u64(out, (uint64_t)(key.minutes * 60 + (n == 0 ? key.seconds : 0)));
+  const int seconds = key.minutes * 60 + (n == 0 ? key.seconds : 0);
+  if (key.has_time) bytes_append_u64(out, (uint64_t)seconds);
   return true;
 }
 

@@ -87,7 +87,8 @@ def test_values_and_operators(leader):
                   'filter={"seen":{"any":{"gte":"%s"}}}' % OFFSET, 'filter={"n":{"notIn":[6,"6"]}}', "id:ne=7",
                   'filter={"$or":[{"n":{"lt":6}},{"n":{"lt":"6"}}]}', "expand=tags.*:kept", "n:ne=null",
                   "lines.sku:eq=oar",
-                  f"group=created&buckets=2026-02,2026-03-01T05 day,{STORED}", f"group=created&buckets=2026-02,{OFFSET}"):
+                  f"group=created&buckets=2026-02,2026-03-01T05 day,{STORED}",
+                  f"group=created&buckets=2026-02,{OFFSET}"):
         assert send(leader, "GET", f"kept?{query}").header("X-Total-Count") == "1", query
     for query in ('n:ne="5"', "n:eq=null", 'filter={"n":{"notIn":[6,"7"]}}', "n:prefix=5", "lines:notContains=oar",
                   'filter={"seen":{"any":{"gte":"soon"}}}', 'filter={"n":{"any":{"gt":1}}}', "sum=status",
