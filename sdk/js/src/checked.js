@@ -63,12 +63,8 @@ async function writeIfUnchanged(db, collection, id, options, write, writeUncheck
  *  @param {WriteOptions} options @param {(document: object, conditions: WriteOptions) => Promise<R>} send */
 export function putChecked(db, collection, id, given, options, send) {
   const document = copyAsJson(given); // The program may change its object once the call has begun.
-  const write = async (/** @type {unknown} */ stored, /** @type {WriteOptions} */ conditions) => {
-    // A row of addAll() keeps the time to live, as in an import. With 'keep', the node would create no document.
-    const keepsExpiry = stored && options.batchId && options.expiresIn === undefined;
-    const whole = withUnknownFields(modelOf(collection), stored, document);
-    return send(whole, keepsExpiry ? { ...conditions, expiresIn: 'keep' } : conditions);
-  };
+  const write = async (/** @type {unknown} */ stored, /** @type {WriteOptions} */ conditions) =>
+    send(withUnknownFields(modelOf(collection), stored, document), conditions);
   return writeIfUnchanged(db, collection, id, options, write, (conditions) => send(document, conditions));
 }
 

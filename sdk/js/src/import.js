@@ -16,9 +16,11 @@ import { checkPatchOf } from './checked.js';
 import { unknownOutcome } from './doubt.js';
 import { copyAsJson, newDocumentOf, query, segment } from './encode.js';
 import { Conflict, CoracleError, Unavailable, hasCode } from './errors.js';
+import { getByIds } from './ids.js';
 import { ImportKey, batchesOfGroups } from './import_key.js';
 import { ImportSender, LOST_FAILURE, LOST_SUCCESS } from './import_sender.js';
 import { parse, stringify } from './json.js';
+import { fetchPage } from './matches.js';
 import {
   fillForAdd, hasModelWithRules, hasSerialModel, idForModel, missingIdViolation, modelOf, refusesUlids,
 } from './model.js';
@@ -26,6 +28,7 @@ import { encodeChecked, encodeModelPatch, storesNull } from './model_patch.js';
 import { completeTestOf } from './model_quick.js';
 import { COUNT, FIELD_NAMES, ID, TIMESTAMPS, check, checkOptions, describeValue, optionsOf } from './options.js';
 import { isEqual } from './patch.js';
+import { allPages, listQuery } from './queries.js';
 import { schemaKindsOf } from './schema_kinds.js';
 import { reserveIds } from './serial.js';
 import { backoffMs, newId, now, pause } from './time.js';
@@ -172,6 +175,17 @@ function differsOnlyInTimestamps(collection, stored, result) {
   return isEqual({ ...stored, ...blanks }, { ...result, ...blanks });
 }
 
+/** Returns `document` and `expires_in` for each id, or undefined in its place.
+ *  @param {Coracle} db @param {string} name @param {api.Id[]} ids @param {AbortSignal} [signal] */
+function readWithExpiry(db, name, ids, signal) {
+  return getByIds(ids, async (filter) => {
+    const wanted = listQuery('list', name, filter, { signal });
+    wanted.parameters.with = 'expires_in';
+    const { documents } = await allPages(wanted, (page) => fetchPage(db, page));
+    return documents.map((row) => ({ ...row, id: row.document.id }));
+  });
+}
+
 /** Lets the model check each line against the document that it will meet, before anything is written.
  *  @param {Coracle} db @param {Collection} collection @param {ImportLine[]} lines @param {api.AddAllOptions} options */
 async function checkAgainstStored(db, collection, lines, { existing, by, expiresIn, timestamps, signal }) {
@@ -185,8 +199,9 @@ async function checkAgainstStored(db, collection, lines, { existing, by, expires
     .filter(({ insert }) => !insert)
     .map(({ id }) => id);
   if (ids.length === 0) return;
-  const found = await db.collection(collection.name).getMany(ids, { signal });
-  const documents = new Map(ids.map((id, i) => [String(id), found[i]]));
+  const found = await readWithExpiry(db, collection.name, ids, signal);
+  const documents = new Map(ids.map((id, i) => [String(id), found[i]?.document]));
+  const expiring = new Set(found.filter((row) => row?.expires_in > 0).map(({ id }) => String(id)));
   // A plain model has only asked whether a document is new. Otherwise all lines of an id keep their order.
   for (const { id, needsDocument } of hasModelWithRules(collection) ? lines : []) {
     if (needsDocument) writtenSingly.add(String(id));
@@ -200,8 +215,9 @@ async function checkAgainstStored(db, collection, lines, { existing, by, expires
       const stored = documents.get(key);
       if (existing === 'merge') documents.set(key, checkMerge(collection, line, stored));
       else documents.set(key, withUnknownFields(modelOf(collection), stored, parse(line.text)));
-      // Only an import leaves an equal document alone.
-      const mayBeLeft = by && stored && expiresIn === undefined && !timestamps;
+      // As in an import by a key, an equal document is left alone, unless the line sets or removes a time to live.
+      const changesExpiry = expiresIn !== undefined || (existing === 'replace' && expiring.has(key));
+      const mayBeLeft = by && stored && !changesExpiry && !timestamps;
       line.isUnchanged = Boolean(mayBeLeft) && differsOnlyInTimestamps(collection, stored, documents.get(key));
     } catch (error) {
       noteViolation(error, line, index);

@@ -103,10 +103,9 @@ class _Import:
         self._refused: set[int] = set()  # These lines have failed because of their keys, and are not sent.
         self.stored_n = 0  # The first lines, which send_plain_rows() has stored.
         self._last_plain: _ImportBatch | None = None  # It has sent these next lines too, but they need a closer look.
+        self._permanent: set[str] = set()  # The keys have found these documents without a time to live.
         self._renews = "expires_in" in options
         of_writes = {name: value for name, value in options.items() if name not in ("existing", "by")}
-        if self._existing == "replace":
-            of_writes.setdefault("expires_in", "keep")  # An import keeps the time to live too.
         self._rewriter = _Rewriter(db, _Query(collection, _encode_filter({}), {}), of_writes, self._sender.change)
 
     async def send_plain_rows(self, rows: Sequence[Any]) -> int:
@@ -199,6 +198,8 @@ class _Import:
             for line, result in zip(batch, await self._find(key, "documents", batch)):
                 if result["status"] == 200:
                     rows[self._aim_at(line.number, result["id"])] = result
+                    if "expires" not in result:
+                        self._permanent.add(str(result["id"]))
                 elif result["status"] != 404:
                     self._note_failure(self._lines[line.number], result)
                     self._refused.add(line.number)
@@ -272,7 +273,10 @@ class _Import:
     def _write_for(self, id: str, stored: Document | None) -> tuple[str, object] | None:
         """A merge is a patch, since it keeps the document's time to live."""
         result = self._result_for(id, stored)
-        may_skip, merges = self._key is not None and not self._renews, self._existing == "merge"
+        merges = self._existing == "merge"
+        # A replacement removes a time to live. If the document is read again, it may have got one.
+        may_skip = self._key is not None and not self._renews and (merges or id in self._permanent)
+        self._permanent.discard(id)
         if stored is None or not (may_skip or merges):
             return "put", result
 

@@ -58,9 +58,7 @@ class _Rewriter:
         if write is None:
             return _Rewrite(id, make, None)
         conditions = row["revision"] if row else _LEFT_OUT, not row
-        # With "keep", the node would create no document.
-        options = {name: value for name, value in self._options.items() if row or value != "keep"}
-        operation = _operation(write[0], self._query.collection, id, *conditions, body=write[1], **options)
+        operation = _operation(write[0], self._query.collection, id, *conditions, body=write[1], **self._options)
         return _Rewrite(id, make, _stringify(operation, self._db._time_format))
 
     async def prepare_again(self, id: str, make: _MakeWrite) -> _Rewrite | CoracleError:

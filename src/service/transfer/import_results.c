@@ -97,6 +97,7 @@ void results_add_unwritten(struct import *i, const struct write *write) {
     open_result_of_record(i, out, write->line, 200, write->base);
   if (i->finds == FINDS_NOTHING) bytes_append_string(out, ",\"unchanged\":true");
   if (i->finds == FINDS_DOCUMENTS && write->base != NULL) {
+    if (store_record_expires_ms(write->base) != 0) bytes_append_string(out, ",\"expires\":true");
     bytes_append_string(out, ",\"document\":");
     bytes_append_slice(out, store_record_body(write->base));
     json_replace_line_breaks(out->data, out->n);

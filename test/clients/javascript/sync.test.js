@@ -109,12 +109,12 @@ test('a model that reads first changes no rule for the time to live', async () =
     (items, n) => items.upsert({ sku: 'a' }, { create: { n }, update: { n } }),
     (items, n) => items.addAll([row(n)], { existing: 'merge' }),
     (items, n) => items.addAll([row(n)], { existing: 'merge', by: 'sku' }),
-    (items, n) => items.addAll([row(n)], { existing: 'replace' }),
-    (items, n) => items.addAll([row(n)], { existing: 'replace', by: 'sku' }),
     (items, n) => db.transaction((tx) => tx.patch(items, 'a', { n })),
   ];
   const removing = [
     (items, n) => items.put('a', row(n)),
+    (items, n) => items.addAll([row(n)], { existing: 'replace' }),
+    (items, n) => items.addAll([row(n)], { existing: 'replace', by: 'sku' }),
     (items, n) => db.transaction((tx) => tx.put(items, 'a', row(n))),
   ];
   for (const [name, model] of Object.entries({ none: undefined, plain, refined: plain.refine(({ n }) => n > 0) })) {
@@ -128,8 +128,6 @@ test('a model that reads first changes no rule for the time to live', async () =
         assert.deepEqual(found, [n, keeping.includes(write)], `${name}, ${n}: ${write}`);
       }
     }
-    assert.deepEqual(await items.addAll([{ id: 'new', sku: 'new', n: 1 }], { existing: 'replace' }), ['new']);
-    assert.equal(await items.timeLeft('new'), Infinity);
   }
 });
 

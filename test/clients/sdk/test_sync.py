@@ -187,11 +187,10 @@ def test_instances_without_a_model(db, name):
 
 @pytest.mark.parametrize("model", [None, Product, Checked])
 @pytest.mark.parametrize("existing", ["replace", "merge"])
-def test_a_sync_keeps_the_time_to_live(db, name, model, existing):
+def test_only_a_replacement_ends_the_time_to_live_of_an_equal_row(db, name, model, existing):
     products = db.collection(name, model=model)
     products.schema(Product, table=True)
     products.index("sku", unique=True)
     (id,) = products.add_all([{"sku": "a", "price": 1}], expires_in=86400)
-    for price, key in (1, {"by": "sku"}), (2, {"by": "sku"}), (3, {}):
-        assert products.add_all([{"id": id, "sku": "a", "price": price}], existing=existing, **key) == [id]
-        assert db[name].get(id)["price"] == price and products.time_left(id) <= 86400
+    assert products.add_all([{"sku": "a", "price": 1}], by="sku", existing=existing) == [id]
+    assert (products.time_left(id) > 86400) == (existing == "replace")

@@ -155,20 +155,8 @@ def test_every_format(server):
 def test_a_time_to_live_is_a_change(server):
     feed, rows = Feed(server), [{"sku": "a"}]
     steps = [("merge", "&expires_in=600", 201), ("merge", "&expires_in=600", 200), ("merge", "", "unchanged"),
-             ("replace", "&expires_in=keep", "unchanged"), ("replace", "", "unchanged")]
+             ("replace", "&expires_in=keep", "unchanged"), ("replace", "", 200), ("replace", "", "unchanged")]
     assert [feed.sync(rows, existing, more)[0] for existing, more, _ in steps] == [wanted for *_, wanted in steps]
-
-
-@pytest.mark.parametrize("query", ["existing=replace", "existing=replace&by=sku", "existing=merge"])
-def test_an_import_keeps_the_time_to_live(server, query):
-    feed = Feed(server)
-    feed.ask("PUT", "/expiring?expires_in=9999", {"sku": "a"})
-    feed.ask("PUT", "/lasting", {"sku": "b"})
-    rows = [{"id": name, "sku": sku, "price": 1} for name, sku in zip(("expiring", "lasting", "new"), "abc")]
-    assert feed.post(rows, query).status == 200
-    stored = feed.node.request("GET", feed.path + "?with=expires_in").json()
-    assert [row["document"] for row in stored] == rows
-    assert [row["expires_in"] is not None for row in stored] == [True, False, False]
 
 
 def test_mistakes_of_the_request(server):
