@@ -198,7 +198,8 @@ export interface Where<T> {
 }
 
 export interface Expiry {
-  /** The time to live in seconds. Without it, `put` makes a document permanent, and other calls keep its time. */
+  /** The time to live in seconds. Without it, `put` and a replacing `addAll` make a document permanent, and other
+   *  calls keep its time. */
   expiresIn?: number | 'keep' | undefined;
   /** With `false`, only a new document gets `expiresIn`. */
   renew?: boolean | undefined;

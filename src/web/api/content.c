@@ -8,20 +8,6 @@
 
 /* ---- Header values ---- */
 
-struct slice header_split_off(struct slice *rest, char separator) {
-  const struct slice s = *rest;
-  bool is_quoted = false;
-  size_t n = 0;
-  for (; n < s.n && (s.at[n] != separator || is_quoted); n++) {
-    if (s.at[n] == '"') is_quoted = !is_quoted;
-    if (s.at[n] == '\\' && is_quoted) n++;
-  }
-  if (n > s.n) n = s.n; /* a final backslash made n skip past the end */
-  const size_t taken = n < s.n ? n + 1 : n;
-  *rest = (struct slice){s.at + taken, s.n - taken};
-  return http_trim((struct slice){s.at, n});
-}
-
 bool header_next_item(struct slice *list, struct slice *item) {
   while (list->n > 0) {
     *item = header_split_off(list, ',');

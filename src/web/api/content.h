@@ -6,9 +6,6 @@
 
 /* ---- Header values: content.c ---- */
 
-/* Removes the text up to the first `separator` from *rest, and returns it trimmed. A separator inside a
- * quoted string (RFC 9110, 5.6.4) does not count. */
-struct slice header_split_off(struct slice *rest, char separator);
 /* Removes the next non-empty item from a comma-separated list. Returns false at the end of the list. */
 bool header_next_item(struct slice *list, struct slice *item);
 /* Returns true if a comma-separated list without quoted strings has the item, ignoring case. */

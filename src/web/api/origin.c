@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "api/content.h"
 #include "base/memory.h"
 
 /* ---- Origins ----

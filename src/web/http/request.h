@@ -218,6 +218,9 @@ enum http_waiting http_parser_waiting(const struct http_parser *);
 bool http_is_token(struct slice s);
 /* Returns s without the spaces and tabs around it. */
 struct slice http_trim(struct slice s);
+/* Removes the text up to the first `separator` from *rest, and returns it trimmed. A separator inside a
+ * quoted string (RFC 9110, 5.6.4) does not count. */
+struct slice header_split_off(struct slice *rest, char separator);
 /* Takes the next member off the front of a comma-separated list; false at its end. Empty members are
  * skipped. */
 bool http_list_next(struct slice *list, struct slice *member);

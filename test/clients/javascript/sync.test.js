@@ -128,6 +128,7 @@ test('a model that reads first changes no rule for the time to live', async () =
         assert.deepEqual(found, [n, keeping.includes(write)], `${name}, ${n}: ${write}`);
       }
     }
+    assert.deepEqual(await items.addAll([{ id: 'new', sku: 'new', n: 1 }], { existing: 'replace' }), ['new']);
   }
 });
 
