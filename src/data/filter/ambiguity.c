@@ -287,34 +287,45 @@ static bool has_other_elements(const struct condition *c, struct slice array) {
          is_outside(json_type(rest), c->negated_types.elements);
 }
 
-/* Returns true if the value is an operand with or without quotes. An array counts if it has any element,
- * since a search for the operand could not pause. */
+enum { SPELLED_BYTES_MAX = 40 }; /* a 64-bit integer has up to 20 bytes, and a double up to 24 */
+
+static bool is_operand_without_quotes(const struct condition *c, struct slice string) {
+  struct slice text = json_trim((struct slice){string.at + 1, string.n - 2});
+  if (slice_is_caseless(text, "true")) text = slice_of("true");
+  if (slice_is_caseless(text, "false")) text = slice_of("false");
+  return !slice_is(text, "null") && json_check_syntax(text) && condition_has_operand(c, text);
+}
+
+static bool is_operand_with_quotes(const struct condition *c, struct slice scalar) {
+  char quoted[SPELLED_BYTES_MAX + sizeof "\"\""];
+  assert(scalar.n <= SPELLED_BYTES_MAX);
+  snprintf(quoted, sizeof quoted, "\"%.*s\"", (int)scalar.n, scalar.at);
+  return condition_has_operand(c, slice_of(quoted));
+}
+
+/* Finds "19.90" for 19.9. It skips a list that is long enough to have a set, since this cannot pause. */
+static bool has_operand_of_equal_value(const struct condition *c, struct slice number) {
+  if (c->set != NULL) return false;
+  for (size_t i = 0; i < c->operands_n; i++) {
+    const struct slice text = json_trim(slice_of_bytes(&c->operands[i].text));
+    if (text.n > SPELLED_BYTES_MAX || !json_check_syntax(text) || json_type(text) != JSON_NUMBER) continue;
+    if (json_numbers_equal(text, number)) return true;
+  }
+  return false;
+}
+
+/* Returns true if the value is an operand in another type. An array counts if it has any element, since a
+ * search for the operand could not pause. */
 static bool may_spell_operand(const struct condition *c, struct slice value) {
-  enum { SCALAR_BYTES_MAX = 40 };
   const enum json_type type = json_type(value);
   if (type == JSON_ARRAY) return json_trim((struct slice){value.at + 1, value.n - 2}).n > 0;
-  if (type == JSON_OBJECT || value.n > SCALAR_BYTES_MAX) return false;
+  if (type == JSON_OBJECT || value.n > SPELLED_BYTES_MAX) return false;
 
-  if (type == JSON_STRING) {
-    struct slice text = json_trim((struct slice){value.at + 1, value.n - 2});
-    if (slice_is_caseless(text, "true")) text = slice_of("true");
-    if (slice_is_caseless(text, "false")) text = slice_of("false");
-    return !slice_is(text, "null") && json_check_syntax(text) && condition_has_operand(c, text);
-  }
-
-  /* A long list has only the texts of its strings. */
-  for (size_t i = 0; type == JSON_NUMBER && c->set == NULL && i < c->operands_n; i++) {
-    const struct slice text = json_trim(slice_of_bytes(&c->operands[i].text));
-    if (text.n > SCALAR_BYTES_MAX || !json_check_syntax(text) || json_type(text) != JSON_NUMBER) continue;
-    if (json_numbers_equal(text, value)) return true;
-  }
-
-  char quoted[SCALAR_BYTES_MAX + sizeof "\"\""];
-  snprintf(quoted, sizeof quoted, "\"%.*s\"", (int)value.n, value.at);
-  if (condition_has_operand(c, slice_of(quoted))) return true;
+  if (type == JSON_STRING) return is_operand_without_quotes(c, value);
+  if (is_operand_with_quotes(c, value)) return true;
+  if (type == JSON_NUMBER) return has_operand_of_equal_value(c, value);
   /* Python writes its booleans with a capital. */
-  return type != JSON_NUMBER &&
-         condition_has_operand(c, slice_of(type == JSON_TRUE ? "\"True\"" : "\"False\""));
+  return is_operand_with_quotes(c, slice_of(type == JSON_TRUE ? "True" : "False"));
 }
 
 enum ambiguity condition_find_ambiguity(const struct condition *c, struct slice value) {

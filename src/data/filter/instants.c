@@ -15,14 +15,15 @@ bool value_key_convert_to_utc(struct value_key *key, uint32_t forms) {
   if (time.form < FORM_ZONED)
     memcpy(utc, text.at, ISO_SECOND_BYTES);
   else if (!iso_time_fill(time.seconds, utc))
-    return false; /* it lies within a day of either end of all years, and so do its bytes */
+    return false; /* in UTC, its year would be -1 or 10000 */
   memcpy(utc + ISO_SECOND_BYTES + 1, time.fraction.at, (size_t)smaller_of(time.fraction.n, FORM_DIGITS_MAX));
   value_key_of_text(key, slice_of(utc));
   return true;
 }
 
+/* Takes a JSON value. After an escape, the hyphen behind the year stands elsewhere, or is escaped itself. */
 static bool may_be_zoned_time(struct slice value) {
-  if (value.n < ZONED_BYTES_MIN + 2 || value.at[0] != '"') return false;
+  if (value.n < ZONED_BYTES_MIN + strlen("\"\"") || value.at[0] != '"') return false;
   const char after_year = value.at[1 + ISO_YEAR_BYTES];
   return after_year == '-' || memchr(value.at, '\\', 2 + ISO_YEAR_BYTES) != NULL;
 }

@@ -3,11 +3,12 @@
 #ifndef CORACLE_FILTER_INSTANTS_H
 #define CORACLE_FILTER_INSTANTS_H
 
+#include "base/bits.h"
 #include "filter/iso_time.h"
 #include "filter/order.h"
 
 /* If the key is of a time in one of these forms with a zone, makes it the key of that time in the form
- * 2026-03-01T09:30:00.000000000Z, and returns true. */
+ * 2026-03-01T09:30:00.000000000Z, and returns true. It cuts any digits beyond nanoseconds. */
 bool value_key_convert_to_utc(struct value_key *, uint32_t forms);
 
 /* Like order_compare_values(). Two spellings of one instant compare by their bytes. */
@@ -16,7 +17,7 @@ int order_compare_instants(struct slice a, struct slice b, bool descends);
 /* Returns true if strings of these forms have this order by their bytes alone. */
 static inline bool forms_sort_by_instants(uint32_t forms) {
   const uint32_t times = forms & FORMS_ISO;
-  return (times & FORMS_ZONED) == 0 || ((times & FORMS_UTC) != 0 && (times & (times - 1)) == 0);
+  return (times & FORMS_ZONED) == 0 || ((times & FORMS_UTC) != 0 && bits_count(times) == 1);
 }
 
 #endif

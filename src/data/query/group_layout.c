@@ -37,6 +37,7 @@ static enum group_totals place_totals(struct group_layout *l, const struct group
     if (part == fields_n) return TOTALS_IN_DOCUMENTS;
     l->totalled |= 1U << part;
     if (!group_column_is_extreme(&g->columns[i])) continue;
+    /* The least and greatest keys of times in several forms need not be the earliest and latest. */
     if (!g->columns[i].is_id && !forms_sort_by_instants(forms[part])) return TOTALS_IN_DOCUMENTS;
     /* If all entries of a run have the same value, each of them may have the spelling that is returned. */
     if (part + (l->characters > 0 || l->has_buckets) < l->parts_n) return TOTALS_IN_DOCUMENTS;
@@ -56,6 +57,7 @@ bool group_layout_of(struct group_layout *l, const struct grouping *g, const str
   for (size_t i = 0; i < fields_n; i++)
     if (field_wildcard_steps(fields[i]).n > 0) return false;
   if (!place_grouped_fields(l, g, fields, fields_n)) return false;
+  /* The keys of such times are not in the order of their buckets. */
   if (g->edges_n > 0 && (g->converted_forms & forms[l->part_of[0]]) != 0) return false;
   l->totals = place_totals(l, g, fields, fields_n, forms);
   count_leading_parts(l);
