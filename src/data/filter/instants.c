@@ -28,6 +28,19 @@ static bool may_be_zoned_time(struct slice value) {
   return after_year == '-' || memchr(value.at, '\\', 2 + ISO_YEAR_BYTES) != NULL;
 }
 
+struct slice value_convert_to_utc(struct slice value, char storage[UTC_VALUE_BYTES]) {
+  struct value_key key;
+  if (!may_be_zoned_time(value)) return value;
+  value_key_of(&key, value);
+  if (!value_key_convert_to_utc(&key, FORMS_ZONED)) return value;
+
+  /* The first quote takes the place of the key's type. */
+  assert(key.n < UTC_VALUE_BYTES);
+  memcpy(storage, key.bytes, key.n);
+  storage[0] = storage[key.n] = '"';
+  return (struct slice){storage, key.n + 1U};
+}
+
 /* Two times have the order of their bytes if they differ only in digits, and not in their zone. */
 static bool have_same_layout(struct slice a, struct slice b) {
   enum { OFFSET_BYTES = sizeof "+01:00\"" - 1, SEPARATOR_AT = 1 + ISO_DAY_BYTES };

@@ -11,6 +11,10 @@
  * 2026-03-01T09:30:00.000000000Z, and returns true. It cuts any digits beyond nanoseconds. */
 bool value_key_convert_to_utc(struct value_key *, uint32_t forms);
 
+enum { UTC_VALUE_BYTES = sizeof "\"2026-03-01T09:30:00.000000000Z\"" };
+/* Does the same to a JSON value, in `storage`. Returns any value that is no time with a zone as it is. */
+struct slice value_convert_to_utc(struct slice value, char storage[UTC_VALUE_BYTES]);
+
 /* Like order_compare_values(). Two spellings of one instant compare by their bytes. */
 int order_compare_instants(struct slice a, struct slice b, bool descends);
 

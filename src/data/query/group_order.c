@@ -4,11 +4,12 @@
 #include <endian.h>
 
 #include "base/heap.h"
-#include "filter/order.h"
+#include "filter/instants.h"
 
 enum {
   HEAD_UNITS = 2,     /* cost of comparing two heads */
   VALUE_UNITS = 8,    /* of handling one value, apart from its bytes */
+  TIME_UNITS = 16,    /* of converting a time to UTC */
   SUM_UNITS = 48,     /* of writing a sum as text */
   AVERAGE_UNITS = 256 /* likewise */
 };
@@ -86,6 +87,20 @@ static struct group_sort_key key_at(const struct grouping *grouping, size_t i) {
   return i < grouping->keys_n ? grouping->keys[i] : (struct group_sort_key){i - grouping->keys_n, false};
 }
 
+enum { STORAGE_BYTES = UTC_VALUE_BYTES };
+_Static_assert((int)STORAGE_BYTES >= (int)U64_DIGITS_MAX, "the count fits too");
+
+/* Returns what a column sorts by. Where instants have chosen a time, they also give its place. */
+static struct slice sorted_value(const struct grouping *grouping, const struct group *group, size_t column,
+                                 char storage[STORAGE_BYTES], size_t *budget) {
+  const struct slice value = group_value(grouping, group, column, storage);
+  const struct group_column *c = &grouping->columns[column];
+  const bool is_bucket = column == 0 && grouping->edges_n > 0;
+  if (!is_bucket && (!group_column_is_extreme(c) || c->is_id)) return value;
+  budget_spend(budget, TIME_UNITS);
+  return value_convert_to_utc(value, storage);
+}
+
 static int compare_groups(const struct grouping *grouping, const struct group *a, const struct group *b,
                           bool is_caseless, size_t *budget) {
   int difference = 0;
@@ -97,9 +112,9 @@ static int compare_groups(const struct grouping *grouping, const struct group *a
       budget_spend(budget, VALUE_UNITS);
       continue;
     }
-    char storage[2][U64_DIGITS_MAX];
-    const struct slice x = group_value(grouping, a, key.column, storage[0]),
-                       y = group_value(grouping, b, key.column, storage[1]);
+    char storage[2][STORAGE_BYTES];
+    const struct slice x = sorted_value(grouping, a, key.column, storage[0], budget),
+                       y = sorted_value(grouping, b, key.column, storage[1], budget);
     if (is_caseless) {
       difference = order_compare_caseless(x, y, key.descends);
       budget_spend(budget, order_caseless_units(x) + order_caseless_units(y));
@@ -123,9 +138,9 @@ static struct kept_group with_head(const struct grouping *grouping, struct group
   struct kept_group kept = {.group = group, .is_owned = is_owned};
   struct place_head head = {0};
   for (size_t i = 0; i < grouping->keys_n + grouping->fields_n && head.n < sizeof kept.head; i++) {
-    char storage[U64_DIGITS_MAX];
+    char storage[STORAGE_BYTES];
     const struct group_sort_key key = key_at(grouping, i);
-    const struct slice value = group_value(grouping, group, key.column, storage);
+    const struct slice value = sorted_value(grouping, group, key.column, storage, budget);
     budget_spend(budget, 4 * (size_t)VALUE_UNITS + value.n / 4);
     if (grouping->is_caseless) budget_spend(budget, order_caseless_units(value));
     if (!place_head_append(&head, value, key.descends, grouping->is_caseless)) break;

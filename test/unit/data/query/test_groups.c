@@ -149,12 +149,40 @@ TEST(times_with_zones_count_by_their_instants) {
            "[{'group':{'at':'2026-02-28'},'count':3},{'group':{'at':'2026-03-01'},'count':5}]");
     /* These edges ascend by their instants, but not by their bytes. */
     expect(&c, "group=at&buckets=2026-03-01T08:45%2B09:00,2026-03-01T00:00:00.000Z,2026-02-28T19:10-05:00",
-           "[{'group':{'at':'2026-03-01T00:00:00.000Z'},'count':4},"
-           "{'group':{'at':'2026-03-01T08:45+09:00'},'count':2},{'group':{},'count':2}]");
+           "[{'group':{'at':'2026-03-01T08:45+09:00'},'count':2},"
+           "{'group':{'at':'2026-03-01T00:00:00.000Z'},'count':4},{'group':{},'count':2}]");
     expect(&c, "k:eq=2&group=at&buckets=2026-03,2026-03-01T00:00:00.250Z,2027-01",
            "[{'group':{'at':'2026-03'},'count':3},{'group':{'at':'2026-03-01T00:00:00.250Z'},'count':1}]");
   }
   expect_refusal(&c, "group=at&buckets=2026-03-01T00:00Z,2026-03-01T01:00%2B01:00", "is not greater");
+  client_close(&c);
+}
+
+TEST(groups_sort_by_the_instants_of_their_extremes_and_buckets) {
+  static const char times[] = "{'id':1,'k':'a','at':'2026-01-01T10:00:00Z'}\n"
+                              "{'id':2,'k':'b','at':'2026-01-01T10:00:00.7Z'}\n"
+                              "{'id':3,'k':'c','at':'2026-01-01T08:00:00-05:00'}\n"
+                              "{'id':4,'k':'d','at':'2026-01-01T14:00:00+01:00'}\n";
+  static const char *const indexes[] = {NULL, ITEMS "/indexes/at", ITEMS "/indexes/k,at"};
+  struct client c;
+  open_with(&c, times);
+  for (size_t i = 0; i < sizeof indexes / sizeof *indexes; i++) {
+    if (indexes[i] != NULL) ask(&c, "PUT", indexes[i], NULL, NULL);
+    expect(&c, "group=k&min=at&sort=min.at&limit=2",
+           "[{'group':{'k':'a'},'count':1,'min':{'at':'2026-01-01T10:00:00Z'}},"
+           "{'group':{'k':'b'},'count':1,'min':{'at':'2026-01-01T10:00:00.7Z'}}]");
+    /* c and d have one instant, so the next key decides. */
+    expect(&c, "group=k&max=at&sort=-max.at&limit=1",
+           "[{'group':{'k':'c'},'count':1,'max':{'at':'2026-01-01T08:00:00-05:00'}}]");
+    expect(&c, "group=k&max=at&sort=-max.at,-k&limit=1",
+           "[{'group':{'k':'d'},'count':1,'max':{'at':'2026-01-01T14:00:00+01:00'}}]");
+    expect(&c, "group=k&max=at&sort=-max.at&collation=caseless&limit=1",
+           "[{'group':{'k':'c'},'count':1,'max':{'at':'2026-01-01T08:00:00-05:00'}}]");
+    expect(&c, "group=at&buckets=2026-01-01T10:00:00Z,2026-01-01T10:00:00.5Z,2027-01&limit=1",
+           "[{'group':{'at':'2026-01-01T10:00:00Z'},'count':1}]");
+    expect(&c, "group=at&buckets=2026-01-01T10:00:00Z,2026-01-01T06:00:00-05:00,2027-01&sort=-at&limit=1",
+           "[{'group':{'at':'2026-01-01T06:00:00-05:00'},'count':2}]");
+  }
   client_close(&c);
 }
 
