@@ -181,7 +181,7 @@ function objectLoss(value) {
 /** Says why JSON would lose or change a value, if it would. Most would become null, which removes a field in a patch.
  *  @param {any} holder @param {string} field @param {any} value the result of toJSON(), if there is one */
 function valueLoss(holder, field, value) {
-  if (value instanceof Change) return `${value.operation.op}() works only in a patch.`;
+  if (value instanceof Change) return 'increment(), include(), exclude() and setTo() work only in a patch.';
   if (value === null) return Number.isNaN(holder[field]?.valueOf?.()) ? 'The date is invalid.' : undefined;
   if (value === undefined) return Array.isArray(holder) ? 'An array cannot hold undefined. Use null.' : undefined;
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : `JSON has no ${value}.`;

@@ -745,7 +745,7 @@ static void note_values(const struct csv *csv, const struct csv_column *column, 
     if (out->n > begin) bytes_append_string(out, "; ");
     bytes_printf(out,
                  "these times are compared as text, and sort wrongly among the clients' times; "
-                 "to store them in UTC, name the column in %stimes",
+                 "to store them in UTC, name the column in the import's %stimes",
                  csv_dashes(csv));
   } else if (column->wants_integers && !column->has_integers && !csv->options.exported) {
     bytes_append_string(

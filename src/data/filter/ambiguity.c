@@ -389,9 +389,9 @@ static void explain_spelling(const struct condition *c, struct slice value, stru
   }
   bytes_append_string(message,
                       ". The filter negates single values, so it would spare no array that has them. "
-                      "To spare all arrays, also require exists=false for ");
+                      "To spare all arrays that have elements, also require exists=false for ");
   condition_append_field(c, message);
-  bytes_append_string(message, ".0. To take all arrays, add an alternative with exists=true for that path.");
+  bytes_append_string(message, ".0. To take them, add an alternative with exists=true for that path.");
 }
 
 void ambiguity_explain(const struct found_ambiguity *found, struct bytes *message) {

@@ -117,7 +117,7 @@ static const char NULL_FOR_ELEMENT[] = "In a patch, null removes a field, but no
 
 #define HOW_TO_REPLACE                                                                                       \
   "To replace the whole value, use the operation \"replace\" of a JSON patch, setTo() in JavaScript, or "    \
-  "set_to() in Python."
+  "set_to() in Python. In an import that merges, first remove the value with null."
 static const char NO_OBJECT[] = "The patch has an object for a value that is no object. " HOW_TO_REPLACE;
 static const char NO_ELEMENT[] =
     "The patch has an object for an array, so it must name existing elements by their positions, as in "
