@@ -84,7 +84,7 @@ def test_encodings(unpack, own, encoding, tmp_path_factory):
     # Of the Hebrew block only the letters: glibc joins them with points that follow. The editions of GB 18030
     # disagree about U+1E3F.
     codes = [*range(0xA1, 0x590), *range(0x5D0, 0x1E3F), *range(0x1E40, 0x9FA6), *range(0xAC00, 0xD7A4)]
-    file = convert("".join(f"x{chr(code)}x\n" for code in codes).encode(), "utf-8", encoding)
+    file = convert(("letter\n" + "".join(f"x{chr(code)}x\n" for code in codes)).encode(), "utf-8", encoding)
     if encoding == "euc-jp":  # musl rejects the rare letters that take three bytes
         file = re.sub(rb"\x8f..", b"", file)
     done = subprocess.run([program, "csv", "-", f"--encoding={encoding}", "--separator=tab"], input=file,

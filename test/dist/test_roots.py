@@ -82,6 +82,7 @@ class RootNode(Node):
             f"--election={self.name}.test:{self.election_port}", f"--http=0.0.0.0:{self.port}",
             f"--peers={','.join(f'{name}.test:{port}' for name, port in self.elections.items())}",
             f"--advertise={self.name}.test", "--tls-cert=/srv/keys/node.pem", "--tls-key=/srv/keys/node.key",
+            "--open",
         )  # fmt: skip
 
 
@@ -160,9 +161,13 @@ def test_the_image(product, own, start, make_cluster, tmp_path):
 
     alone = make_cluster(1).nodes[0]
     alone.port, alone.arguments = 8001, lambda: system.command(*arguments)
-    assert alone.start().wait_ready().put("oar", "{}").status == 201
-    assert system.run(*config["Healthcheck"]["Test"][2:]).returncode == 0
-    assert alone.stop() == 0
+    # The image is closed, but the manual's `docker run` opens it.
+    for variables, status in ([], 401), (["CORACLE_OPEN=1"], 201):
+        system.variables = config["Env"] + variables
+        assert alone.start().wait_ready().put("oar", "{}").status == status
+        assert system.run(*config["Healthcheck"]["Test"][2:]).returncode == 0
+        assert alone.stop() == 0
+    system.variables = config["Env"]
     system.write("/dev/null", "")  # a container engine provides it, and the demo's nodes read it
     demo = system.run("demo", "--once")
     assert demo.returncode == 0, demo
