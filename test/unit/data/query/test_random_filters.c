@@ -16,7 +16,8 @@
 
 #define PICK(from) (from)[below(w, sizeof(from) / sizeof *(from))]
 
-enum { SEEDS = SEEDS_TO_RUN(3), FILTERS = 400 /* of each seed */, IDS = 90 };
+/* Sanitizers run all seeds too, since one seed does not bring about every kind of churn. */
+enum { SEEDS = 3, FILTERS = 400 /* of each seed */, IDS = 90 };
 enum { PLAIN, INDEXED, NODES };
 
 static struct churn churn;
