@@ -162,8 +162,12 @@ static bool passes(json_t *value, const char *test, json_t *operand) {
   return strcasecmp(text, part) == 0;
 }
 
-/* A negative test holds if no value passes its opposite. */
+/* A negative test holds if no value passes its opposite. But null in `ne` or `notIn` also rules out a missing
+ * field. */
 static bool holds(const struct values *values, const char *test, json_t *operand) {
+  if (values->n == 0 && is(test, "ne")) return !json_is_null(operand);
+  if (values->n == 0 && is(test, "notIn")) return !passes(json_null(), "in", operand);
+
   const bool is_negative = test[0] == 'n' || is(test, json_is_true(operand) ? "isNull" : "exists");
   if (test[0] == 'n') test = is(test, "ne") ? "eq" : is(test, "notIn") ? "in" : "contains";
   for (size_t i = 0; i < values->n; i++)
