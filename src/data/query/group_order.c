@@ -87,12 +87,13 @@ static struct group_sort_key key_at(const struct grouping *grouping, size_t i) {
   return i < grouping->keys_n ? grouping->keys[i] : (struct group_sort_key){i - grouping->keys_n, false};
 }
 
-enum { STORAGE_BYTES = UTC_VALUE_BYTES };
-_Static_assert((int)STORAGE_BYTES >= (int)U64_DIGITS_MAX, "the count fits too");
+_Static_assert((int)UTC_VALUE_BYTES >= (int)U64_DIGITS_MAX,
+               "the storage of a sorted value also takes the count");
 
-/* Returns what a column sorts by. Where instants have chosen a time, they also give its place. */
+/* Returns what a column sorts by. min, max and buckets compare times by their instants, so their groups must
+ * sort that way too. */
 static struct slice sorted_value(const struct grouping *grouping, const struct group *group, size_t column,
-                                 char storage[STORAGE_BYTES], size_t *budget) {
+                                 char storage[UTC_VALUE_BYTES], size_t *budget) {
   const struct slice value = group_value(grouping, group, column, storage);
   const struct group_column *c = &grouping->columns[column];
   const bool is_bucket = column == 0 && grouping->edges_n > 0;
@@ -112,7 +113,7 @@ static int compare_groups(const struct grouping *grouping, const struct group *a
       budget_spend(budget, VALUE_UNITS);
       continue;
     }
-    char storage[2][STORAGE_BYTES];
+    char storage[2][UTC_VALUE_BYTES];
     const struct slice x = sorted_value(grouping, a, key.column, storage[0], budget),
                        y = sorted_value(grouping, b, key.column, storage[1], budget);
     if (is_caseless) {
@@ -138,7 +139,7 @@ static struct kept_group with_head(const struct grouping *grouping, struct group
   struct kept_group kept = {.group = group, .is_owned = is_owned};
   struct place_head head = {0};
   for (size_t i = 0; i < grouping->keys_n + grouping->fields_n && head.n < sizeof kept.head; i++) {
-    char storage[STORAGE_BYTES];
+    char storage[UTC_VALUE_BYTES];
     const struct group_sort_key key = key_at(grouping, i);
     const struct slice value = sorted_value(grouping, group, key.column, storage, budget);
     budget_spend(budget, 4 * (size_t)VALUE_UNITS + value.n / 4);
