@@ -11,6 +11,7 @@ import re
 import ssl
 import subprocess
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -60,6 +61,12 @@ def check_document(host, token):
     assert json.loads(output) == [{"id": "oar", "price": 12.5}]
 
 
+def revision_of_document(host, token):
+    oar = f"https://{host.name}:8001/v1/collections/items/oar"
+    output = host.type(f"curl -fsi --cacert /etc/coracle/authority.pem --oauth2-bearer {token} {oar}")
+    return int(re.search(r'etag: "(\d+)"', output, re.I)[1])
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("early", [["A standby", "Every night"], []] if DEBIAN else [["A standby", "Every night"]])
 @pytest.mark.elections
@@ -70,6 +77,7 @@ def test_the_life_of_a_cluster(tmp_path, early):
     headings = [heading for heading in sections(*pages) if heading not in {*ONLY_BY_HAND, *early}]
     headings.remove("Stop the main site")  # This drill leads to the recovery, which stands on an earlier page.
     headings.insert(headings.index("From a standby"), "Stop the main site")
+    begun_us = time.time_ns() // 1000
     with Machines(tmp_path, 7) as machines, client_without_token(machines):
         for heading in headings[:2]:
             follow(machines, heading)
@@ -78,6 +86,8 @@ def test_the_life_of_a_cluster(tmp_path, early):
             follow(machines, heading)
         for name in ("db4", "db6", "db7"):
             check_document(machines[name], token)
+        # The cluster from the backup counts its revisions from the clock, and so repeats none of the first cluster's.
+        assert revision_of_document(machines["db4"], token) < begun_us < revision_of_document(machines["db7"], token)
         for name in ("db1", "db2", "db3"):  # The old hosts have returned, and are fenced.
             assert machines[name].run("coracle put items late {} --timeout 1s").returncode == 5  # unavailable
         assert "3 voters; 1 may fail" in machines["db4"].type("coracle status")
