@@ -61,10 +61,10 @@ def check_document(host, token):
     assert json.loads(output) == [{"id": "oar", "price": 12.5}]
 
 
-def revision_of_document(host, token):
+def number_in_header(host, token, name):
     oar = f"https://{host.name}:8001/v1/collections/items/oar"
     output = host.type(f"curl -fsi --cacert /etc/coracle/authority.pem --oauth2-bearer {token} {oar}")
-    return int(re.search(r'etag: "(\d+)"', output, re.I)[1])
+    return int(re.search(rf'{name}: "?(\d+)', output, re.I)[1])
 
 
 @pytest.mark.long
@@ -87,7 +87,9 @@ def test_the_life_of_a_cluster(tmp_path, early):
         for name in ("db4", "db6", "db7"):
             check_document(machines[name], token)
         # The cluster from the backup counts its revisions from the clock, and so repeats none of the first cluster's.
-        assert revision_of_document(machines["db4"], token) < begun_us < revision_of_document(machines["db7"], token)
+        old, new = (functools.partial(number_in_header, machines[name], token) for name in ("db4", "db7"))
+        assert old("ETag") < begun_us < new("ETag")
+        assert old("Coracle-Protocol") == new("Coracle-Protocol")
         for name in ("db1", "db2", "db3"):  # The old hosts have returned, and are fenced.
             assert machines[name].run("coracle put items late {} --timeout 1s").returncode == 5  # unavailable
         assert "3 voters; 1 may fail" in machines["db4"].type("coracle status")
