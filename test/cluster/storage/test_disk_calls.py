@@ -105,7 +105,7 @@ def has_looked_again(node):
     log and opens its segments, to notice deleted and overwritten ones. If such a look fails, the next one makes up for
     it."""
     trace = strace.trace_file(node).read_text(errors="replace")
-    look = r'openat\(\d+, "snapshot/\w+", O_RDONLY|openat\(\d+, "log/0(?=\w+", O_RDONLY)|getdents64\('
+    look = r'openat\(\d+, (?:"snapshot/\w+", O_RDONLY|"log", O_RDONLY|"log/0(?=\w+", O_RDONLY))|getdents64\('
     failed = re.search(rf"^(\d+ +(?:{look})).*INJECTED", trace, re.M)
     if failed is None:
         return False
