@@ -76,7 +76,6 @@ struct operations {
   struct json_skip skip;   /* over the value, to count its levels */
   const char *measured;    /* the end of the part that was skipped */
   struct locator locator;
-  struct comparer comparer;
   bool has_element;      /* PHASE_SEEK has found the value */
   bool is_comparing;     /* PHASE_SEEK is in the middle of an element */
   struct bytes name;     /* owned */
@@ -85,9 +84,9 @@ struct operations {
 
 /* The state of a merge patch. */
 struct merger {
-  struct path path;                      /* the objects that are merged into, outermost first */
-  struct walker members[JSON_DEPTH_MAX]; /* of the patch, for each of these objects */
-  struct bytes name;                     /* owned */
+  struct path path;       /* the objects that are merged into, outermost first */
+  struct walker *members; /* of the patch, for each of these objects */
+  struct bytes name;      /* owned */
   struct value *fresh; /* an object that has just come out of the patch, and may contain nulls; NULL: none */
   bool is_seeking;     /* the element for the current member is not found yet */
   const char *null;    /* in the patch: there is no null from the last search up to here */
@@ -110,6 +109,10 @@ struct json_patch {
   size_t new_object_bytes;       /* of all objects that the rules have given */
   struct json_patch_fault fault;
   struct bytes advice; /* the fault's detail or path, if that is computed; owned */
+
+  /* These are large, and most patches use little of them. So they come last, and are not zeroed. */
+  struct comparer comparer;
+  struct walker merged_members[JSON_DEPTH_MAX]; /* merger.members points here */
 };
 
 static const char NULL_FOR_ELEMENT[] = "In a patch, null removes a field, but no element of an array. Use "
@@ -596,7 +599,7 @@ static enum json_patch_progress take_tested(struct json_patch *p, size_t *budget
   struct operations *o = &p->operations;
   if (!writer_step(&p->writer, o->locator.value, &p->tree.arena, budget)) return JSON_PATCH_MORE;
   if (o->type == OPERATION_INCLUDE || o->type == OPERATION_EXCLUDE) return begin_seek(p);
-  comparer_begin(&o->comparer, o->locator.value->text, o->value);
+  comparer_begin(&p->comparer, o->locator.value->text, o->value);
   return go_to(p, PHASE_TEST);
 }
 
@@ -637,10 +640,10 @@ static enum json_patch_progress seek(struct json_patch *p, size_t *budget) {
     const enum walked walked = walker_next(&o->walker, budget);
     if (walked != WALKED_ITEM) return walked == WALKED_ALL ? end_seek(p) : JSON_PATCH_MORE;
     /* The second text is opened in the arena, so it must not be the one that is compared again and again. */
-    comparer_begin(&o->comparer, o->value, o->walker.item.value);
+    comparer_begin(&p->comparer, o->value, o->walker.item.value);
     budget_spend(budget, o->value.n / 4);
   }
-  const enum compared compared = comparer_step(&o->comparer, &p->tree, budget);
+  const enum compared compared = comparer_step(&p->comparer, &p->tree, budget);
   o->is_comparing = compared == COMPARED_MORE;
   if (compared == COMPARED_EQUAL) o->has_element = true;
   if (o->type != OPERATION_EXCLUDE) return o->has_element ? end_seek(p) : JSON_PATCH_MORE;
@@ -653,7 +656,7 @@ static enum json_patch_progress seek(struct json_patch *p, size_t *budget) {
 
 static enum json_patch_progress test(struct json_patch *p, size_t *budget) {
   struct operations *o = &p->operations;
-  switch (comparer_step(&o->comparer, &p->tree, budget)) {
+  switch (comparer_step(&p->comparer, &p->tree, budget)) {
   case COMPARED_MORE:
     return JSON_PATCH_MORE;
   case COMPARED_EQUAL:
@@ -898,7 +901,9 @@ bool json_merge_names_positions(struct slice object, size_t *budget) {
 struct json_patch *json_patch_new(enum json_patch_kind kind, struct slice document, struct slice patch,
                                   size_t result_bytes_max, const uint8_t seed[JSON_SEED_BYTES]) {
   enum { WORK_BYTES_MIN = 64 * 1024 }; /* small texts may take as much work as some larger ones */
-  struct json_patch *p = memory_zalloc(sizeof *p);
+  struct json_patch *p = memory_alloc(sizeof *p);
+  memset(p, 0, offsetof(struct json_patch, comparer));
+  comparer_init(&p->comparer);
   memcpy(p->seed, seed, sizeof p->seed);
   p->kind = kind;
   p->bytes_max = result_bytes_max;
@@ -913,6 +918,7 @@ struct json_patch *json_patch_new(enum json_patch_kind kind, struct slice docume
     if (o->is_array) o->rest = walker_of(patch);
     return p;
   }
+  p->merger.members = p->merged_members;
   p->merger.null = patch.at;
   if (json_type(patch) == JSON_OBJECT && json_type(document) == JSON_OBJECT) {
     descend(&p->merger, &p->tree.root, patch);
@@ -927,7 +933,7 @@ void json_patch_free(struct json_patch *p) {
   if (p == NULL) return;
   struct operations *o = &p->operations;
   struct bytes *const buffers[] = {&o->path,          &o->from,          &o->name,        &o->computed,
-                                   &o->locator.token, &o->comparer.name, &p->merger.name, &p->advice};
+                                   &o->locator.token, &p->comparer.name, &p->merger.name, &p->advice};
   for (size_t i = 0; i < sizeof buffers / sizeof buffers[0]; i++) bytes_close(buffers[i]);
   bytes_close(&p->pointer);
   bytes_close(&p->scratch);

@@ -472,6 +472,11 @@ static void compare_next_member(struct comparer *c, struct comparer_level *level
     compare(c, level->a.item.value, part->value.text);
 }
 
+void comparer_init(struct comparer *c) {
+  c->strings.a = NULL;
+  c->name = (struct bytes){0};
+}
+
 void comparer_begin(struct comparer *c, struct slice a, struct slice b) {
   c->depth = 0;
   c->different = false;

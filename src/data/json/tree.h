@@ -172,6 +172,8 @@ struct comparer {
 };
 enum compared { COMPARED_MORE, COMPARED_EQUAL, COMPARED_DIFFERENT };
 
+/* Prepares a comparer for its first use, unless it is all zero. It leaves the large array as it is. */
+void comparer_init(struct comparer *);
 void comparer_begin(struct comparer *, struct slice a, struct slice b);
 /* Makes parts in the tree's arena. */
 enum compared comparer_step(struct comparer *, struct tree *, size_t *budget);

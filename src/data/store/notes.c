@@ -100,7 +100,7 @@ static void add_field(struct notes_record *record, uint8_t kind, struct slice st
 }
 
 /* Names and operations are hardly ever spelled with escapes, so this decodes them only then. */
-static bool is_word(struct slice string, const char *quoted) {
+static inline bool is_word(struct slice string, const char *quoted) {
   const struct slice word = slice_of(quoted);
   if (string.n <= word.n) return slice_equal(string, word);
   return string.at[0] == '"' && memchr(string.at, '\\', string.n) != NULL && json_strings_equal(string, word);
