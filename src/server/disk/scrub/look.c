@@ -161,6 +161,13 @@ static bool lacks_end_mark(const struct files *files, int file, uint64_t end) {
 }
 
 /* The newest frame may have come after the copy, so the one that was newest at the last time counts too. */
+static void check_end_marks(const struct files *files, int file, struct log_segment *segment) {
+  segment->is_overwritten =
+      lacks_end_mark(files, file, segment->end) ||
+      (segment->watched_end != segment->end && lacks_end_mark(files, file, segment->watched_end));
+  segment->watched_end = segment->end;
+}
+
 static void watch_segment(const struct files *files, struct log_segment *segment) {
   char name[FILES_NAME_BYTES_MAX];
   if (segment->is_overwritten || segment->end == 0) return;
@@ -173,17 +180,18 @@ static void watch_segment(const struct files *files, struct log_segment *segment
   const int file = files->open(files->context, name, FILES_READ);
   if (file < 0) return;
 
-  segment->is_overwritten =
-      lacks_end_mark(files, file, segment->end) ||
-      (segment->watched_end != segment->end && lacks_end_mark(files, file, segment->watched_end));
-  segment->watched_end = segment->end;
+  check_end_marks(files, file, segment);
   segment->watched_changed_ns = now.changed_ns;
   files->close(files->context, file);
 }
 
+/* This runs between writes, so it reads through the log's own file. The looks cover a segment that rests. */
 void disk_watch_open_segment(struct disk *disk) {
-  struct log *log = disk->log;
-  if (log->segments_n > 0) watch_segment(disk->files, &log->segments[log->segments_n - 1]);
+  const struct log *log = disk->log;
+  if (log->segments_n == 0 || log->file < 0) return;
+  struct log_segment *segment = &log->segments[log->segments_n - 1];
+  if (!segment->is_overwritten && segment->end != segment->watched_end)
+    check_end_marks(disk->files, log->file, segment);
 }
 
 static bool has_overwritten_segment(struct disk *disk) {
