@@ -20,6 +20,7 @@
  *   numeric_ids.c   which collections have numbers as ids
  *   unique.c        unique indexes: their tables and checks
  *   unique_values.c the values of a document in a unique index
+ *   unique_growth.c the memory that a command will add to the tables of unique indexes
  *   staged.c        updates all indexes ahead of a large transaction
  *   index_sweep.c   removes its deleted documents from an index in one pass
  *   search.c        searches: their declarations and builds
@@ -362,6 +363,7 @@ struct unique_update {
   const struct unique_change *changes; /* not owned */
   size_t n, released_n, accepted_n;
   struct store_operation violation; /* of changes[accepted_n], if it has a record */
+  const struct found_values *found; /* need not be found again; not owned, or NULL */
 };
 /* Works until the store's count of index work exceeds `work_max`. Returns true when all changes are accepted,
  * or undone. Lookups find the old documents until unique_update_end(), which must follow. */

@@ -1,5 +1,5 @@
 /* The tables of unique indexes, their checks, and their part of an image. unique.h has the rules. */
-#include "store/internal.h"
+#include "store/unique_index.h"
 
 #include "base/array.h"
 #include "base/memory.h"
@@ -9,64 +9,15 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* The values of one document in one index. The index's table has an entry for each value. It has one more
- * under the hash of the document's id, so that a document is not parsed again when it is deleted. */
-struct claim {
-  const struct store_record *document; /* borrowed from the store */
-  uint8_t n, capacity;
-  bool has_unfolded;      /* as in struct unique_values */
-  struct digest values[]; /* all different */
-};
-_Static_assert(UNIQUE_VALUES_MAX <= UINT8_MAX, "a claim counts its values in one byte");
-
-/* One kind of uniqueness of one index. */
-struct unique_index {
-  const struct declaration *declaration; /* borrowed from the plain index of the same name */
-  enum uniqueness kind;
-  uint64_t number;     /* ascends in the order of the declarations */
-  struct table *table; /* of claims, which it owns; owned */
-  uint64_t bytes;      /* of the claims and their entries */
-  uint64_t unfolded_n; /* claims with has_unfolded; no part of the replicated state */
-  /* The claims that a staged transaction has released, for lookups; the journal owns them. Owned, or NULL. */
-  struct table *released;
-  bool lacks_released; /* there was no memory for that, so the index serves no lookups meanwhile */
-
-  /* The check. All zero once the index is enforced. */
-  uint64_t since;      /* log index of the declaration */
-  struct bytes cursor; /* the id of the last document that it has passed; owned */
-  uint64_t unchecked;  /* documents that are older than the declaration, and behind the cursor */
-  bool is_provisional; /* as in struct store_unique */
-};
-
 enum {
-  TABLE_ENTRY_BYTES = 14,            /* with its share of the table's free places */
   WALKED_BYTES_PER_OPERATION = 1024, /* in the work of a turn, as for the scan of a plain index */
   BYTES_LIKE_ONE_DOCUMENT = 256      /* of JSON, in the cost of a document; the log's meaning depends on it */
 };
-
-static bool is_checking(const struct unique_index *u) {
-  return u->since != 0;
-}
 
 /* Caseless filters fold every alphabet. A table that folds only ASCII would miss Émile for émile, so it
  * serves them only while it has no such value. */
 static bool serves_filters(const struct unique_index *u) {
   return uniqueness_ignores_case(u->kind) && u->unfolded_n == 0;
-}
-
-/* Returns the position at which the collection's indexes begin, or would begin. */
-static size_t first_position(const struct unique_indexes *m, struct slice collection) {
-  return FIRST_WHERE(i, 0, m->n,
-                     slice_compare(declaration_collection(m->all[i].declaration), collection) >= 0);
-}
-
-static bool is_on_collection(const struct unique_indexes *m, size_t i, struct slice collection) {
-  return i < m->n && slice_equal(declaration_collection(m->all[i].declaration), collection);
-}
-
-static bool is_unchecked(const struct unique_index *u, const struct store_record *document) {
-  return document->revision <= u->since &&
-         slice_compare(store_record_id(document), slice_of_bytes(&u->cursor)) > 0;
 }
 
 static size_t cost_of_parsing(const struct store *store, const struct store_record *document) {
@@ -83,14 +34,6 @@ static enum store_outcome find_values(const struct store *store, const struct un
 
 /* ---- Claims ---- */
 
-static size_t claim_bytes(size_t values) {
-  return sizeof(struct claim) + values * sizeof(struct digest);
-}
-
-static uint64_t memory_for_values(size_t values) {
-  return claim_bytes(values) + (values + 1) * TABLE_ENTRY_BYTES;
-}
-
 static void claim_free(struct claim *claim) {
   slab_free(SLAB_DOCUMENTS, claim, claim_bytes(claim->capacity));
 }
@@ -100,10 +43,6 @@ static bool claim_has_value(const void *item, const void *value) {
   for (size_t i = 0; i < claim->n; i++)
     if (memcmp(&claim->values[i], value, sizeof claim->values[i]) == 0) return true;
   return false;
-}
-
-static bool claim_is_of_document(const void *item, const void *document) {
-  return ((const struct claim *)item)->document == document;
 }
 
 /* Here and below, `hash` is table_hash() of the document's collection and id. */
@@ -143,29 +82,50 @@ static struct store_record *violation_new(const struct unique_index *u, const st
   return violation_of_names(u, store_record_collection(document), store_record_id(document), other_id);
 }
 
+/* What one index finds in one document. */
+struct found_values {
+  const struct unique_index *index;
+  const struct store_record *document;
+  enum store_outcome outcome;
+  struct unique_values values;
+};
+
+static void find_for_claim(struct store *store, const struct unique_index *u,
+                           const struct store_record *document, struct found_values *found) {
+  found->index = u;
+  found->document = document;
+  found->outcome = find_values(store, u, document, &found->values);
+  store->indexes.work += document->body_bytes / WALKED_BYTES_PER_OPERATION;
+  if (found->outcome == STORE_DONE) store->indexes.work += found->values.n;
+}
+
 /* Enters a document's values into the table. *claimed is NULL if it has none. If the index rejects the
  * document, this changes nothing, fills in *violation, and returns false. */
 static bool claim_values(struct store *store, struct unique_index *u, uint64_t hash,
-                         const struct store_record *document, struct claim **claimed,
-                         struct store_operation *violation) {
-  struct unique_values values;
+                         const struct store_record *document, const struct found_values *found,
+                         struct claim **claimed, struct store_operation *violation) {
+  struct found_values own;
   *claimed = NULL;
   table_prefetch(u->table, hash);
-  store->indexes.work += document->body_bytes / WALKED_BYTES_PER_OPERATION;
-  const enum store_outcome found = find_values(store, u, document, &values);
-  if (found != STORE_DONE) {
-    *violation = (struct store_operation){found, violation_new(u, document, (struct slice){0})};
+
+  /* `found` may be NULL, or of another index or document. */
+  if (found == NULL || found->index != u || found->document != document) {
+    find_for_claim(store, u, document, &own);
+    found = &own;
+  }
+  if (found->outcome != STORE_DONE) {
+    *violation = (struct store_operation){found->outcome, violation_new(u, document, (struct slice){0})};
     return false;
   }
-  if (values.n == 0) return true;
-  store->indexes.work += values.n;
-  for (size_t i = 0; i < values.n; i++) table_prefetch(u->table, values.all[i].low);
+  const struct unique_values *values = &found->values;
+  if (values->n == 0) return true;
+  for (size_t i = 0; i < values->n; i++) table_prefetch(u->table, values->all[i].low);
 
-  struct claim *claim = slab_alloc(SLAB_DOCUMENTS, claim_bytes(values.n));
+  struct claim *claim = slab_alloc(SLAB_DOCUMENTS, claim_bytes(values->n));
   *claim = (struct claim){
-      .document = document, .capacity = (uint8_t)values.n, .has_unfolded = values.has_unfolded};
-  for (size_t i = 0; i < values.n; i++) {
-    const struct digest *value = &values.all[i];
+      .document = document, .capacity = (uint8_t)values->n, .has_unfolded = values->has_unfolded};
+  for (size_t i = 0; i < values->n; i++) {
+    const struct digest *value = &values->all[i];
     const struct claim *other = table_search(u->table, value->low, claim_has_value, value);
     if (other != NULL) {
       *violation = (struct store_operation){STORE_NOT_UNIQUE,
@@ -242,15 +202,6 @@ void unique_forecast_clear(struct unique_forecast *f) {
 
 /* ---- Writes ---- */
 
-/* One change of one index, kept until it is known whether the write as a whole is accepted. */
-struct journal_entry {
-  struct unique_index *index;
-  const struct unique_change *change;
-  struct claim *claim; /* NULL for an unchecked document, and if it is freed */
-  bool is_added;
-  bool is_freed; /* an undo reads the old document again, so that a replacement needs no memory */
-};
-
 static void add_to_journal(struct unique_indexes *m, struct journal_entry entry) {
   bytes_append(&m->journal, &entry, sizeof entry);
 }
@@ -287,14 +238,15 @@ static void release_old_values(struct store *store, const struct unique_change *
 }
 
 static bool claim_new_values(struct store *store, const struct unique_change *change,
-                             struct store_operation *violation) {
+                             struct unique_update *update) {
   struct unique_indexes *m = &store->unique;
   const struct slice collection = store_record_collection(change->record);
   for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++) {
     struct unique_index *u = &m->all[i];
     struct claim *claim = NULL;
     if (!is_unchecked(u, change->record)) { /* only the documents of an image can be unchecked */
-      if (!claim_values(store, u, change->hash, change->record, &claim, violation)) return false;
+      if (!claim_values(store, u, change->hash, change->record, update->found, &claim, &update->violation))
+        return false;
       if (claim == NULL) continue;
     }
     add_to_journal(m, (struct journal_entry){u, change, claim, .is_added = true});
@@ -344,8 +296,8 @@ static struct journal_entry take_from_journal(struct unique_indexes *m) {
 static void undo_newest_change(struct store *store) {
   struct journal_entry e = take_from_journal(&store->unique);
   if (e.is_freed) {
-    const bool is_claimed =
-        claim_values(store, e.index, e.change->hash, e.change->old, &e.claim, &(struct store_operation){0});
+    const bool is_claimed = claim_values(store, e.index, e.change->hash, e.change->old, NULL, &e.claim,
+                                         &(struct store_operation){0});
     assert(is_claimed); /* all later changes are undone */
     return;
   }
@@ -375,7 +327,7 @@ static bool update_tables(struct store *store, struct unique_update *update, siz
       if (change->old != NULL) release_old_values(store, change);
     } else if (update->accepted_n < update->n) {
       const struct unique_change *change = &update->changes[update->accepted_n];
-      if (change->record == NULL || claim_new_values(store, change, &update->violation)) update->accepted_n++;
+      if (change->record == NULL || claim_new_values(store, change, update)) update->accepted_n++;
     } else {
       return true;
     }
@@ -416,26 +368,27 @@ void unique_update_end(struct store *store) {
   }
 }
 
-/* Returns true if the change replaces a document by one with the same values in all unique indexes. */
-static bool keeps_values(struct store *store, const struct unique_change *change) {
+/* Returns true if the change replaces a document by one with the same values in all unique indexes. *found
+ * gets the last values that it has looked at. */
+static bool keeps_values(struct store *store, const struct unique_change *change,
+                         struct found_values *found) {
   const struct unique_indexes *m = &store->unique;
   if (change->old == NULL || change->record == NULL) return false;
   const struct slice collection = store_record_collection(change->old);
   for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++) {
     const struct unique_index *u = &m->all[i];
-    struct unique_values values;
-    store->indexes.work += change->record->body_bytes / WALKED_BYTES_PER_OPERATION;
+    const struct unique_values *values = &found->values;
+    find_for_claim(store, u, change->record, found);
     /* An index that is being checked may lack the claim yet. A fault is left to the full update. */
-    if (is_checking(u) || find_values(store, u, change->record, &values) != STORE_DONE) return false;
-    store->indexes.work += values.n;
+    if (is_checking(u) || found->outcome != STORE_DONE) return false;
 
     /* A document without values has no claim. Any other must equal the one that a full update would make,
      * even in its size, so that the memory of the index is the same either way. */
     const struct claim *claim = table_search(u->table, change->hash, claim_is_of_document, change->old);
-    if (claim == NULL && values.n == 0) continue;
-    if (claim == NULL || claim->n != values.n || claim->capacity != values.n ||
-        claim->has_unfolded != values.has_unfolded ||
-        memcmp(claim->values, values.all, values.n * sizeof *values.all) != 0)
+    if (claim == NULL && values->n == 0) continue;
+    if (claim == NULL || claim->n != values->n || claim->capacity != values->n ||
+        claim->has_unfolded != values->has_unfolded ||
+        memcmp(claim->values, values->all, values->n * sizeof *values->all) != 0)
       return false;
   }
   return true;
@@ -451,13 +404,15 @@ static void pass_claims_on(struct unique_indexes *m, const struct unique_change 
 
 size_t unique_indexes_apply(struct store *store, const struct unique_change *changes, size_t n,
                             struct store_operation *violation) {
-  struct unique_update update = {.changes = changes, .n = n};
+  struct found_values found; /* not zeroed as a whole, since it is large */
+  found.index = NULL;
+  struct unique_update update = {.changes = changes, .n = n, .found = &found};
   if (store->unique.n == 0) return n;
   assert(store->unique.journal.n == 0);
 
   /* Most updates change no unique value. If one does, all release theirs: that decides which is rejected. */
   size_t kept_n = 0;
-  while (kept_n < n && keeps_values(store, &changes[kept_n])) kept_n++;
+  while (kept_n < n && keeps_values(store, &changes[kept_n], &found)) kept_n++;
   if (kept_n == n) {
     for (size_t i = 0; i < n; i++) pass_claims_on(&store->unique, &changes[i]);
     return n;
@@ -506,17 +461,6 @@ static struct state_hash index_state_hash(const struct unique_index *u) {
   const struct state_hash hash = state_hash_of(text.data, text.n);
   bytes_close(&text);
   return hash;
-}
-
-/* The result is valid until an index is added or removed. */
-static struct unique_index *find_index(const struct store *store, struct slice collection, struct slice name,
-                                       bool checking) {
-  const struct unique_indexes *m = &store->unique;
-  for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++) {
-    struct unique_index *u = &m->all[i];
-    if (slice_equal(declaration_member(u->declaration), name) && is_checking(u) == checking) return u;
-  }
-  return NULL;
 }
 
 /* Adds an index with an empty table. The caller adds it to the state hash. Returns NULL if there is no plain
@@ -626,7 +570,7 @@ static void check_documents(struct store *store, struct unique_index *u, size_t 
       const uint64_t hash = table_hash(&store->table, collection, store_record_id(document));
       u->unchecked--;
       done += cost_of_parsing(store, document);
-      if (claim_values(store, u, hash, document, &claim, &violation)) {
+      if (claim_values(store, u, hash, document, NULL, &claim, &violation)) {
         done += claim != NULL ? claim->n : 0;
         continue;
       }
@@ -820,90 +764,6 @@ bool store_unique_fits_in_memory(const struct store *store, struct slice collect
 
 size_t store_count_unique_indexes(const struct store *store) {
   return store->unique.n;
-}
-
-/* ---- The memory that a command will take ---- */
-
-enum { JOURNAL_BYTES_PER_CLAIM = 4 * sizeof(struct journal_entry) }; /* two, in a buffer that doubles */
-
-static uint64_t memory_for_claim(size_t values) {
-  return values > 0 ? memory_for_values(values) : 0;
-}
-
-/* Each document costs a step one unit of work, and each of its values another. The last may go beyond. */
-static uint64_t growth_of_step(const struct store *store, const struct command *step) {
-  const struct unique_index *u = find_index(store, step->collection, step->id, true);
-  const uint64_t documents = u != NULL ? u->unchecked : store_count(store, step->collection);
-  if (step->work == 0) return 0;
-  return smaller_of(documents * memory_for_values(UNIQUE_VALUES_MAX),
-                    (step->work + UNIQUE_VALUES_MAX) * memory_for_values(1) / 2);
-}
-
-static size_t count_different_values(const struct store *store, const struct unique_index *u,
-                                     struct slice body) {
-  struct unique_values values;
-  size_t n = 0;
-  if (unique_values_find(&values, u->declaration, u->kind, store->table.hash_key, body) != STORE_DONE)
-    return 0;
-  for (size_t i = 0; i < values.n; i++) {
-    size_t first = 0;
-    while (memcmp(&values.all[first], &values.all[i], sizeof *values.all) != 0) first++;
-    if (first == i) n++;
-  }
-  return n;
-}
-
-static uint64_t growth_of_put(const struct store *store, const struct unique_index *u,
-                              const struct command *put) {
-  const uint8_t *key = store->table.hash_key;
-  const uint64_t hash = table_hash(&store->table, put->collection, put->id);
-  const struct store_record *old = store_find(store, hash, put->collection, put->id);
-  const struct claim *claim = old != NULL ? table_search(u->table, hash, claim_is_of_document, old) : NULL;
-  size_t old_n = claim != NULL ? claim->n : 0, n = unique_values_count(u->declaration, key, put->body);
-  /* A staged transaction may have released the claim already. */
-  if (claim == NULL && old != NULL && store->staged != NULL && !is_unchecked(u, old))
-    old_n = unique_values_count(u->declaration, key, store_record_body(old));
-  /* A document that repeats its values must not seem to grow with each replacement. */
-  if (n > old_n && claim != NULL && claim->n < claim->capacity)
-    n = count_different_values(store, u, put->body);
-  return n > old_n ? memory_for_claim(n) - memory_for_claim(old_n) + JOURNAL_BYTES_PER_CLAIM : 0;
-}
-
-static uint64_t growth_of_write(const struct store *store, const struct command *write,
-                                enum unique_estimate estimate) {
-  const struct unique_indexes *m = &store->unique;
-  const uint64_t claim_bytes_max = memory_for_values(UNIQUE_VALUES_MAX) + JOURNAL_BYTES_PER_CLAIM;
-  uint64_t bytes = 0;
-  if (write->type != COMMAND_PUT) return 0;
-  if (estimate == UNIQUE_BOUND_FOR_ANY_INDEXES) bytes = STORE_INDEXES_OF_ONE_MAX * claim_bytes_max;
-  for (size_t i = first_position(m, write->collection); is_on_collection(m, i, write->collection); i++)
-    bytes += estimate == UNIQUE_COUNTED ? growth_of_put(store, &m->all[i], write) : claim_bytes_max;
-  return bytes;
-}
-
-uint64_t unique_indexes_growth_bytes(const struct store *store, const struct store_record *record) {
-  const struct unique_indexes *m = &store->unique;
-  const struct command put = {.type = COMMAND_PUT,
-                              .collection = store_record_collection(record),
-                              .id = store_record_id(record),
-                              .body = store_record_body(record)};
-  uint64_t bytes = 0;
-  for (size_t i = first_position(m, put.collection); is_on_collection(m, i, put.collection); i++)
-    bytes += saturating_sub(growth_of_put(store, &m->all[i], &put), JOURNAL_BYTES_PER_CLAIM);
-  return bytes;
-}
-
-uint64_t store_unique_growth_bytes(const struct store *store, const struct command *command,
-                                   enum unique_estimate estimate) {
-  if (command->type == COMMAND_CHECK_UNIQUE || command->type == COMMAND_DECLARE_UNIQUE)
-    return growth_of_step(store, command);
-  uint64_t bytes = growth_of_write(store, command, estimate);
-  for (size_t i = 0; command->operations != NULL && i < command->operations_n; i++)
-    bytes += growth_of_write(store, &command->operations[i], estimate);
-  struct command write;
-  for (struct slice left = command->encoded_operations; command_next(&left, &write);)
-    bytes += growth_of_write(store, &write, estimate);
-  return bytes;
 }
 
 /* ---- Images ---- */
