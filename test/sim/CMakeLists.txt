@@ -192,6 +192,9 @@ coracle_test(NAME sim_memory_waiting_chunks LABEL sim LONG
 # In this seed, a follower is killed between the writes of a large log frame.
 coracle_test(NAME sim_memory_torn_large_frame LABEL sim LONG
   COMMAND coracle-sim --workload memory --seeds 1798892367315..1798892367315)
+# In this seed, one batch of deletes changes most leaves that the view of a transaction's checks keeps.
+coracle_test(NAME sim_memory_batch_under_view LABEL sim LONG
+  COMMAND coracle-sim --workload memory --seeds 1799499570002583..1799499570002583)
 coracle_test(NAME sim_marks LABEL sim LONG COMMAND coracle-sim-marks --workload tables,memory --first 24)
 coracle_test(NAME sim_same_seed_same_trace LABEL sim LONG
   COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/same_seed.sh $<TARGET_FILE:coracle-sim>)

@@ -7,16 +7,12 @@ struct step {
   struct store *store;
   struct slab_mover *mover;
   size_t work_max;    /* the step ends when the store's count of work gets here ... */
-  uint64_t bytes_max; /* ... or when memory_in_use() does */
+  uint64_t bytes_max; /* ... or when memory_allocated_bytes() does */
 };
 
-/* Only differences of the result have a meaning. The blocks of word indexes are not in slabs. */
-static uint64_t memory_in_use(const struct store *store) {
-  return slab_used_bytes() + store->indexes.copied_word_bytes;
-}
-
 static bool is_over(const struct step *step) {
-  return step->store->indexes.work >= step->work_max || memory_in_use(step->store) >= step->bytes_max;
+  return step->store->indexes.work >= step->work_max ||
+         memory_allocated_bytes(step->store) >= step->bytes_max;
 }
 
 /* Moves a record if it should move, and returns its address. */
@@ -112,7 +108,7 @@ struct defragment_result store_defragment_step(struct store *store, struct slab_
                                              &store->indexes.numeric_ids};
   struct defragment_cursor *cursor = &store->defragmented;
   const size_t trees_n = RECORD_TREES + INDEX_PARTS * store->indexes.n;
-  const uint64_t bytes_before = memory_in_use(store);
+  const uint64_t bytes_before = memory_allocated_bytes(store);
   const struct step step = {store, mover, store->indexes.work + operations, bytes_before + kept_bytes_max};
   /* The next entry finds the documents that were scanned or staged for it by their addresses. */
   if (store->indexes.scans.n > 0 || store->staged != NULL) return (struct defragment_result){0};
@@ -125,7 +121,7 @@ struct defragment_result store_defragment_step(struct store *store, struct slab_
     cursor->tree++;
     cursor->rank = 0;
   }
-  const uint64_t bytes = memory_in_use(store);
+  const uint64_t bytes = memory_allocated_bytes(store);
   const bool ends_pass = cursor->tree >= trees_n;
   if (ends_pass) cursor->tree = 0;
   return (struct defragment_result){.work = store_take_index_work_count(store),

@@ -580,11 +580,12 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
   for (size_t i = 0; i < range.n && !is_covered; i++)
     is_covered = trees_with_id(&m->all[range.first + i], id, record == NULL) != 0;
   if (!is_covered && numbering.table == NULL) return;
+  struct store *store = CONTAINER_OF(m, struct store, indexes);
+  const struct memory_mark mark = memory_mark(store);
   declared_indexes_unshare(m);
 
   /* The trees read ids through the table, so it must have the document as long as any of them does. */
   const bool has_number = numbering.table != NULL && old != NULL && number_table_has(numbering.table, old);
-  struct store *store = CONTAINER_OF(m, struct store, indexes);
   if (record != NULL && has_number) {
     number_table_replace(numbering.table, old, record);
   } else if (record != NULL && numbering.table != NULL) {
@@ -594,6 +595,9 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
   }
   if (is_covered) update_indexes(store, &m->all[range.first], range.n, old, record);
   if (record == NULL && has_number) number_table_replace(numbering.table, old, NULL);
+
+  /* A staged transaction counts its copied leaves itself, since it may keep them too. */
+  if (store->staged == NULL) memory_draw_for_views(store, mark);
   if (store->memory.overdraft_bytes > 0) memory_settle(store);
 }
 

@@ -140,10 +140,6 @@ static bool evict(struct store *store, enum rebuildable first, enum rebuildable 
   return largest_bytes > 0;
 }
 
-void memory_evict_index(struct store *store) {
-  evict(store, REBUILDABLE_INDEX, REBUILDABLE_INDEX);
-}
-
 static bool has_contents_to_release(const struct store *store) {
   return store->indexes.removed_n > 0 || store->searches.discarded.n > 0 ||
          (store->staged == NULL && declared_indexes_are_shrinking(store));
@@ -180,6 +176,34 @@ bool store_writes_must_wait(const struct store *store) {
   if (store->staged != NULL) return false; /* freeing waits for its end */
   return store->searches.owed_bytes > 0 ||
          (store->memory.overdraft_bytes > OVERDRAFT_BYTES_MAX / 2 && is_freeing(store));
+}
+
+/* ---- Leaves that views keep ---- */
+
+uint64_t memory_allocated_bytes(const struct store *store) {
+  return slab_used_bytes() + store->indexes.copied_word_bytes;
+}
+
+struct memory_mark memory_mark(const struct store *store) {
+  return (struct memory_mark){.allocated_bytes = memory_allocated_bytes(store),
+                              .charged_bytes = store->memory.charged_bytes,
+                              .spare_bytes = store->memory.spare_bytes};
+}
+
+/* One entry can change most leaves of all indexes. The node ends a costly view only between turns, and never
+ * that of a change by filter. So indexes are evicted until the updates copy no more. */
+void memory_draw_for_views(struct store *store, struct memory_mark mark) {
+  enum { KEPT_BYTES_MAX = 64 * 1024 }; /* fewer may only be the unused ends of slots */
+  struct store_memory *memory = &store->memory;
+
+  /* The growth of the indexes is on the account already. */
+  const uint64_t growth =
+      saturating_sub(memory->charged_bytes + mark.spare_bytes, mark.charged_bytes + memory->spare_bytes);
+  const uint64_t bytes = saturating_sub(memory_allocated_bytes(store), mark.allocated_bytes + growth);
+  if (bytes == 0) return;
+
+  memory->kept_bytes = memory_draw(store, MEMORY_FOR_INDEXES, bytes) ? 0 : memory->kept_bytes + bytes;
+  if (memory->kept_bytes > KEPT_BYTES_MAX) evict(store, REBUILDABLE_INDEX, REBUILDABLE_INDEX);
 }
 
 /* ---- A new account ---- */

@@ -14,8 +14,14 @@ struct store_memory {
   uint64_t spare_bytes;    /* by which indexes and searches have shrunk since the last measurement */
   int64_t overdraft_bytes; /* their growth beyond the account, less what has given way and is freed */
   uint64_t given_bytes;    /* have given way, and are still being freed */
+  uint64_t kept_bytes;     /* of leaves that views keep from this entry, since the account has run out */
   bool is_unmeasured;      /* the account does not show all that has given way yet */
   bool restores_all; /* the account is for rebuilding, and has room for all indexes that have given way */
+};
+
+/* The counts before an update of indexes, from which its memory is measured. */
+struct memory_mark {
+  uint64_t allocated_bytes, charged_bytes, spare_bytes;
 };
 
 /* The memory that a build takes. */
@@ -58,10 +64,15 @@ void memory_note_loss(struct store *, struct memory_need *, struct build_size, u
                       uint64_t freed_bytes);
 /* Lets indexes and searches give way, as far as their growth has overdrawn the account. */
 void memory_settle(struct store *);
-void memory_evict_index(struct store *); /* the largest one, if there is any */
 static inline bool memory_is_overdrawn(const struct store_memory *memory) {
   return memory->overdraft_bytes > OVERDRAFT_BYTES_MAX;
 }
+
+/* Counts all slabs, and the copied blocks of word indexes. Only differences of the result have a meaning. */
+uint64_t memory_allocated_bytes(const struct store *);
+struct memory_mark memory_mark(const struct store *);
+/* Takes the leaves that were copied since the mark off the account. It evicts an index if they do not fit. */
+void memory_draw_for_views(struct store *, struct memory_mark);
 
 /* Returns true if contents that have given way come back only with a margin. */
 bool memory_needs_margin(const struct store *, const struct memory_need *);

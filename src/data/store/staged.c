@@ -20,9 +20,8 @@ TUNABLE(UNSTAGED_UPDATES_MAX, 512, 0, 64);
 struct staged_transaction {
   uint64_t revision;
   struct declared_indexes indexes_before;
-  bool has_copy;            /* indexes_before has its contents */
-  uint64_t copied_bytes;    /* that the updates have allocated so far */
-  uint64_t overdrawn_bytes; /* of leaves that only views keep, since the account has run out */
+  bool has_copy;         /* indexes_before has its contents */
+  uint64_t copied_bytes; /* that the updates have allocated so far */
   struct unique_update unique;
   struct index_sweep *sweep;      /* owned; NULL if each deleted document is searched for */
   size_t indexed_n;               /* changes that the other indexes have got */
@@ -70,11 +69,6 @@ bool staged_give_up_copy(struct store *store) {
   return true;
 }
 
-/* Only differences of the result have a meaning. */
-static uint64_t allocated_bytes(const struct store *store) {
-  return slab_used_bytes() + store->indexes.copied_word_bytes;
-}
-
 /* Draws so many more bytes for the copy. If they do not fit, it gives the copy up, and returns false: further
  * updates would copy leaves until it is freed. The copy also keeps any index that the node gives up, so it
  * goes first. */
@@ -85,16 +79,6 @@ static bool keep_copy(struct store *store, uint64_t bytes) {
   if (memory_draw(store, MEMORY_FOR_INDEXES, bytes) && s->copied_bytes < copies_allowance_bytes(store))
     return true;
   return !staged_give_up_copy(store);
-}
-
-/* Views keep changed leaves too, and the node cannot end that of a change by filter. So if these leaves do
- * not fit, indexes are evicted until the updates copy no more. */
-static void draw_for_views(struct store *store, uint64_t bytes) {
-  enum { OVERDRAWN_BYTES_MAX = 64 * 1024 }; /* fewer may only be the unused ends of slots */
-  struct staged_transaction *s = store->staged;
-  if (bytes == 0) return;
-  s->overdrawn_bytes = memory_draw(store, MEMORY_FOR_INDEXES, bytes) ? 0 : s->overdrawn_bytes + bytes;
-  if (s->overdrawn_bytes > OVERDRAWN_BYTES_MAX) memory_evict_index(store);
 }
 
 /* Returns false if the step must end. */
@@ -133,13 +117,10 @@ bool staged_step(struct store *store, uint64_t revision, size_t work_max) {
   if (!keep_copy(store, 0) || !unique_update_step(store, &s->unique, work_max)) return false;
   while (s->unique.violation.record == NULL && s->indexed_n < s->unique.n) {
     if (indexes->work > work_max) return false;
-    const uint64_t before = allocated_bytes(store);
-    const uint64_t charged = store->memory.charged_bytes, spare = store->memory.spare_bytes;
+    const struct memory_mark mark = memory_mark(store);
     const bool continues = continue_updates(store, work_max);
-    const uint64_t bytes = saturating_sub(allocated_bytes(store), before);
-    const uint64_t growth =
-        saturating_sub(store->memory.charged_bytes + spare, charged + store->memory.spare_bytes);
-    if (!s->has_copy) draw_for_views(store, saturating_sub(bytes, growth));
+    const uint64_t bytes = saturating_sub(memory_allocated_bytes(store), mark.allocated_bytes);
+    if (!s->has_copy) memory_draw_for_views(store, mark);
     if (!keep_copy(store, bytes) || !continues) return false;
   }
   return indexes->work <= work_max;

@@ -146,34 +146,46 @@ TEST(deletions_need_no_memory_for_a_copy) {
   store_free(store);
 }
 
-/* The transaction deletes every fifth document, so it changes all leaves, and the index does not grow. */
+/* The entry deletes every fifth document, so it changes all leaves, and the index does not grow. */
+static bool index_survives_deletes(enum command_type type, bool has_view, uint64_t left_bytes) {
+  struct store *store = filled_store();
+  struct command command = shift_values(1);
+  for (size_t i = 0; i < N; i++)
+    writes[i].body.n = (size_t)snprintf(bodies[i], sizeof bodies[i], "{\"v\":\"%-120zu\"}", i);
+  assert_int_equal(outcome(store, SHIFTED, &command), STORE_DONE);
+  command = (struct command){.type = type, .operations = writes, .operations_n = N / 5};
+  for (size_t i = 0; i < N / 5; i++)
+    writes[i] =
+        (struct command){.type = COMMAND_DELETE, .collection = slice_of("c"), .id = slice_of(ids[5 * i])};
+
+  struct store_view *view = has_view ? store_view_take_documents(store) : NULL;
+  uint8_t *entry = malloc(command_size(&command));
+  struct store_result result;
+  struct store_index index;
+  command_encode(&command, entry);
+  limit_memory(store, left_bytes);
+  while (store_apply_in_steps(store, SHIFTED + 1, entry, command_size(&command), WORK, &result) != 0)
+    store_take_index_work_count(store);
+  assert_int_equal(store_count(store, slice_of("c")), N - N / 5);
+  assert_true(store_find_index(store, slice_of("c"), slice_of("v"), &index));
+
+  free(entry);
+  store_result_close(&result);
+  store_view_free(view);
+  store_free(store);
+  return index.is_ready;
+}
+
+/* The transaction is staged, and the batch is applied in one step. */
 TEST(an_index_is_evicted_if_a_view_keeps_more_leaves_than_fit) {
-  for (int has_view = 0; has_view <= 1; has_view++) {
-    struct store *store = filled_store();
-    struct command command = shift_values(1);
-    for (size_t i = 0; i < N; i++)
-      writes[i].body.n = (size_t)snprintf(bodies[i], sizeof bodies[i], "{\"v\":\"%-120zu\"}", i);
-    assert_int_equal(outcome(store, SHIFTED, &command), STORE_DONE);
-    command = (struct command){.type = COMMAND_TRANSACTION, .operations = writes, .operations_n = N / 5};
-    for (size_t i = 0; i < N / 5; i++)
-      writes[i] =
-          (struct command){.type = COMMAND_DELETE, .collection = slice_of("c"), .id = slice_of(ids[5 * i])};
-    struct store_view *view = has_view ? store_view_take_documents(store) : NULL;
-    uint8_t *entry = malloc(command_size(&command));
-    struct store_result result;
-    struct store_index index;
-    command_encode(&command, entry);
-    limit_memory(store, 0);
-    while (store_apply_in_steps(store, SHIFTED + 1, entry, command_size(&command), WORK, &result) != 0)
-      store_take_index_work_count(store);
-    assert_int_equal(store_count(store, slice_of("c")), N - N / 5);
-    assert_true(store_find_index(store, slice_of("c"), slice_of("v"), &index));
-    assert_int_equal(index.is_ready,
-                     !has_view || slab_used_bytes() == 0); /* a sanitized build counts no copies */
-    free(entry);
-    store_result_close(&result);
-    store_view_free(view);
-    store_free(store);
+  struct store *store = filled_store();
+  const bool has_slabs = slab_used_bytes() > 0; /* a sanitized build counts no copies */
+  store_free(store);
+  const enum command_type types[] = {COMMAND_TRANSACTION, COMMAND_BATCH};
+  for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
+    assert_true(index_survives_deletes(types[i], false, 0));
+    assert_true(index_survives_deletes(types[i], true, 16 * 1024 * 1024));
+    assert_int_equal(index_survives_deletes(types[i], true, 0), !has_slabs);
   }
 }
 
