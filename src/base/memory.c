@@ -1,6 +1,7 @@
 #include "base/memory.h"
 
 #include <malloc.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,7 +9,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-static uint64_t mapping_limit_bytes; /* set by memory_detect_limits() */
+static uint64_t first_limit_bytes;    /* set by memory_detect_limits() */
+static atomic_bool has_mapping_limit; /* stays set; all threads read it */
 
 void memory_exhausted(void) {
   fputs("coracle: out of memory: add memory, or raise the memory limit of this process\n", stderr);
@@ -58,22 +60,34 @@ uint64_t memory_cache_bytes(void) {
   return cache_bytes;
 }
 
-void memory_detect_limits(void) {
+/* Returns 0 if there is no low limit. */
+static uint64_t read_mapping_limit(void) {
   /* Larger limits are ignored: they tolerate large mappings, and small ones could exceed the kernel's
    * maximum of 65,530 mappings. */
   static const uint64_t LIMIT_BYTES_MAX = (uint64_t)4 << 30;
   struct rlimit data, address_space;
-  if (getrlimit(RLIMIT_DATA, &data) != 0 || getrlimit(RLIMIT_AS, &address_space) != 0) return;
+  if (getrlimit(RLIMIT_DATA, &data) != 0 || getrlimit(RLIMIT_AS, &address_space) != 0) return 0;
   const uint64_t limit = data.rlim_cur < address_space.rlim_cur ? data.rlim_cur : address_space.rlim_cur;
-  if (limit <= LIMIT_BYTES_MAX) mapping_limit_bytes = limit;
+  return limit <= LIMIT_BYTES_MAX ? limit : 0;
+}
+
+void memory_detect_limits(void) {
+  first_limit_bytes = read_mapping_limit();
+  has_mapping_limit = first_limit_bytes > 0;
+}
+
+void memory_detect_new_limit(void) {
+  if (has_mapping_limit || read_mapping_limit() == 0) return;
+  has_mapping_limit = true;
+  memory_keep_released();
 }
 
 bool memory_has_mapping_limit(void) {
-  return mapping_limit_bytes > 0;
+  return has_mapping_limit;
 }
 
-uint64_t memory_mapping_limit_bytes(void) {
-  return mapping_limit_bytes;
+uint64_t memory_first_limit_bytes(void) {
+  return first_limit_bytes;
 }
 
 void memory_keep_released(void) {

@@ -29,8 +29,10 @@ uint64_t memory_cache_bytes(void);
  * Under such a limit the process maps memory in small steps and unmaps what it frees. Call this before
  * any document is allocated, since it decides how a large one is freed. */
 void memory_detect_limits(void);
+/* Notices such a limit that a running process gets. Call it often: a large step of mapping may not fit. */
+void memory_detect_new_limit(void);
 bool memory_has_mapping_limit(void);
-uint64_t memory_mapping_limit_bytes(void); /* 0 if there is no such limit */
+uint64_t memory_first_limit_bytes(void); /* as memory_detect_limits() has found it; 0: there was none */
 
 /* Lets malloc keep up to MEMORY_KEPT_BYTES of freed memory. Otherwise a process that keeps allocating and
  * freeing megabytes would spend more time on page faults than on its work. */

@@ -262,11 +262,12 @@ static void release_slab_memory(enum slab_pool pool, struct slab *slab) {
 }
 
 /* A mapping limit counts the holes in malloc's heap, so there a large document gets a mapping of its own. It
- * must be large enough that its last page wastes little, and that the kernel's 65,530 mappings suffice. */
+ * must be large enough that its last page wastes little, and that the kernel's 65,530 mappings suffice. A
+ * later limit does not count, since a document must be freed as it was allocated. */
 static bool has_own_mapping(size_t bytes) {
   enum { PAGES_MIN = 8, MAPPINGS_MAX = 32768 };
-  return memory_has_mapping_limit() && bytes >= PAGES_MIN * page_bytes() &&
-         bytes >= memory_mapping_limit_bytes() / MAPPINGS_MAX;
+  const uint64_t limit_bytes = memory_first_limit_bytes();
+  return limit_bytes > 0 && bytes >= PAGES_MIN * page_bytes() && bytes >= limit_bytes / MAPPINGS_MAX;
 }
 
 static void release_large_document(void *document, size_t bytes) {

@@ -233,6 +233,7 @@ bool memory_watch_look(struct memory_watch *w, uint64_t now_ms) {
   if (check_ms > CHECK_MS_MAX) check_ms = CHECK_MS_MAX;
   if (w->checked_ms != 0 && now_ms < w->checked_ms + check_ms) return false;
   w->checked_ms = now_ms;
+  memory_detect_new_limit();
 
   const uint64_t page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
   unsigned long long size, resident, shared;

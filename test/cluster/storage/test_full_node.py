@@ -3,10 +3,11 @@
 import json
 import re
 import resource
+from pathlib import Path
 
 import pytest
 from client import wait_until
-from full_nodes import ARTICLES, MIB, article, cap, check_indexes, count, declare, fill, findings
+from full_nodes import ARTICLES, MIB, article, cap, check_documents, check_indexes, count, declare, fill, findings
 from lines import check_created, import_lines, make_lines, wait_settled
 from process import is_sanitized, run
 
@@ -55,6 +56,18 @@ def test_the_limit_on_documents_follows_the_memory_limit(make_cluster):
     assert cluster.start().wait_leader().view()["data_bytes_max"] == 48 * MIB
     raise_cap(node, 128)
     wait_until("the limit rises", lambda: node.view()["data_bytes_max"] == 96 * MIB)
+
+
+@pytest.mark.parametrize("spare_mib", [8, 15])
+def test_a_node_that_gets_its_first_limit_while_it_runs_fills_up_and_lives(make_cluster, spare_mib):
+    """Without a limit, a node maps 18 MiB or more at a time."""
+    node = make_cluster(1).start().wait_leader()
+    declare(node)
+    mapped_kib = int(re.search(r"VmData:\s+(\d+)", Path(f"/proc/{node.pid}/status").read_text())[1])
+    limit_mib = mapped_kib // 1024 + spare_mib
+    raise_cap(node, limit_mib)
+    wait_until("the node sees its limit", lambda: node.view()["data_bytes_max"] == limit_mib * MIB // 4 * 3)
+    check_documents(node, fill(node))
 
 
 def test_a_start_and_the_doctor_say_that_the_data_does_not_fit(make_cluster, tmp_path):
