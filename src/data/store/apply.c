@@ -578,7 +578,7 @@ int store_apply_in_steps(struct store *store, uint64_t index, const void *comman
     if (has_once) remember_outcome(store, &once, &c, &r);
     if (store->partial != NULL) partial_end_command(store, &c, &r);
   }
-  store->memory.kept_bytes = 0;
+  store->memory.kept_bytes = 0; /* the small copies of many entries must not add up to an eviction */
   store->revision = index;
   *result = r;
   return 0;

@@ -363,7 +363,7 @@ struct unique_update {
   const struct unique_change *changes; /* not owned */
   size_t n, released_n, accepted_n;
   struct store_operation violation; /* of changes[accepted_n], if it has a record */
-  const struct found_values *found; /* need not be found again; not owned, or NULL */
+  const struct found_values *found; /* values that are known already; not owned, or NULL */
 };
 /* Works until the store's count of index work exceeds `work_max`. Returns true when all changes are accepted,
  * or undone. Lookups find the old documents until unique_update_end(), which must follow. */

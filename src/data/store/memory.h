@@ -14,7 +14,7 @@ struct store_memory {
   uint64_t spare_bytes;    /* by which indexes and searches have shrunk since the last measurement */
   int64_t overdraft_bytes; /* their growth beyond the account, less what has given way and is freed */
   uint64_t given_bytes;    /* have given way, and are still being freed */
-  uint64_t kept_bytes;     /* of leaves that views keep from this entry, since the account has run out */
+  uint64_t kept_bytes;     /* of leaves that this entry has copied for views, beyond the account */
   bool is_unmeasured;      /* the account does not show all that has given way yet */
   bool restores_all; /* the account is for rebuilding, and has room for all indexes that have given way */
 };

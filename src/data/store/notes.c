@@ -99,7 +99,8 @@ static void add_field(struct notes_record *record, uint8_t kind, struct slice st
   end_pointer(record->notes, offset);
 }
 
-/* Names and operations are hardly ever spelled with escapes, so this decodes them only then. */
+/* Names and operations are hardly ever spelled with escapes, so this decodes them only then. It is inline so
+ * that the compiler knows the length of `quoted`. */
 static inline bool is_word(struct slice string, const char *quoted) {
   const struct slice word = slice_of(quoted);
   if (string.n <= word.n) return slice_equal(string, word);

@@ -82,7 +82,7 @@ static struct store_record *violation_new(const struct unique_index *u, const st
   return violation_of_names(u, store_record_collection(document), store_record_id(document), other_id);
 }
 
-/* What one index finds in one document. */
+/* The values of one document in one index. keeps_values() finds them, and claim_values() reuses them. */
 struct found_values {
   const struct unique_index *index;
   const struct store_record *document;

@@ -238,7 +238,7 @@ struct log_segment {
   bool is_torn;                   /* the start has found a torn frame at its end */
   uint64_t end;                   /* offset behind its last durable frame; 0: it has none */
   uint64_t watched_end;           /* the same, when scrub/look.c last found that frame */
-  uint64_t watched_changed_ns;    /* the file's time of change then */
+  uint64_t watched_changed_ns;    /* the file's time of change when a look last read it */
   bool is_overwritten;            /* it has lacked such a frame since */
   history_tagged_runs tagged;     /* of its entries, for its summary; owned */
 };

@@ -3,7 +3,6 @@
 import json
 import re
 import resource
-from pathlib import Path
 
 import pytest
 from client import wait_until
@@ -63,8 +62,7 @@ def test_a_node_that_gets_its_first_limit_while_it_runs_fills_up_and_lives(make_
     """Without a limit, a node maps 18 MiB or more at a time."""
     node = make_cluster(1).start().wait_leader()
     declare(node)
-    mapped_kib = int(re.search(r"VmData:\s+(\d+)", Path(f"/proc/{node.pid}/status").read_text())[1])
-    limit_mib = mapped_kib // 1024 + spare_mib
+    limit_mib = node.memory_bytes("VmData") // MIB + spare_mib
     raise_cap(node, limit_mib)
     wait_until("the node sees its limit", lambda: node.view()["data_bytes_max"] == limit_mib * MIB // 4 * 3)
     check_documents(node, fill(node))

@@ -185,7 +185,7 @@ static void watch_segment(const struct files *files, struct log_segment *segment
   files->close(files->context, file);
 }
 
-/* This runs between writes, so it reads through the log's own file. The looks cover a segment that rests. */
+/* This runs between writes, so it reads through the log's own file. disk_look() checks an idle segment. */
 void disk_watch_open_segment(struct disk *disk) {
   const struct log *log = disk->log;
   if (log->segments_n == 0 || log->file < 0) return;
