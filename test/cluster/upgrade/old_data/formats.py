@@ -17,15 +17,11 @@ sys.path[:0] = [str(HERE.parents[2] / "harness"), str(HERE.parents[1]), str(HERE
 
 from cluster import Cluster  # noqa: E402
 from node import Node  # noqa: E402
-from old_data.make import SMALL_LOG, without_owner, write_until_snapshot  # noqa: E402
+from old_data.make import OWNER, PHOTOS, SMALL_LOG, TAKEN, TIME, without_owner, write_until_snapshot  # noqa: E402
 from process import run  # noqa: E402
 from related import Database  # noqa: E402
 
 PARTS = ("first", "second")
-OWNER = "abcdefab-1111-4222-8333-abcdefabcdef"
-TAKEN = "2026-03-01T09:00:00.123456Z"
-TIME = {"type": "string", "format": "date-time"}
-PHOTOS = {"properties": {"owner": {"type": "string", "format": "uuid"}, "taken": TIME | {"x-digits": 6}}}
 # Each would be refused as a new declaration with these parameters.
 REFUSED_NOW = {
     "tasks": ("", {"properties": {"state": {"default": "open"}, "created": TIME | {"x-timestamp": "created"}}}),

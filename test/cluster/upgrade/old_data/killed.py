@@ -43,9 +43,11 @@ from process import kill_together, run  # noqa: E402
 from releases import release_of  # noqa: E402
 
 FOLDER = HERE / "killed"
-RELEASES = {1: "0.1.0-build1", 9: "0.1.0-build3", 10: "0.2.0", 12: "0.4.0", 15: "0.9.0", 16: "0.10.0"}  # by protocol
+RELEASES = {
+    1: "0.1.0-build1", 9: "0.1.0-build3", 10: "0.2.0", 12: "0.4.0", 15: "0.9.0", 16: "0.10.0", 17: "0.11.0",
+}  # by protocol
 # The protocol versions that have brought the features.
-INDEXES, EXPIRY, TOKENS, UNIQUE, CLAIMS, SCHEMAS, MORE_INDEXES, RELATIONS = 6, 6, 8, 10, 10, 11, 12, 15
+INDEXES, EXPIRY, TOKENS, UNIQUE, CLAIMS, SCHEMAS, MORE_INDEXES, RELATIONS, NOTES = 6, 6, 8, 10, 10, 11, 12, 15, 17
 KEEPS_CLAIMED_IDS = 10  # the only version whose forget leaves the ids in the keys of claims
 FORGET = "/v1/cluster/forget"
 TAIL = b'{"id":"tail"}'
@@ -133,6 +135,8 @@ def write_half(node: Node, part: str, protocol: int) -> list[dict[str, object]]:
         make.declare_schema(node, f"boats-{part}")
     if protocol >= RELATIONS:
         make.declare_relations(node, part)  # it renames a field
+    if protocol >= NOTES:
+        make.use_protocol_17(node, part, keyed)
     return keyed
 
 

@@ -26,6 +26,8 @@ Writes to this folder, of a node that was alone:
                history and once in the log. The image is of version 11
     kinds      of 0.11.0: like snapshot, with each kind of unique index, once in the snapshot and once in the log.
                The backup is of version 11
+    sums       of 0.11.0: all of undos, strict, tables and relations, and what use_protocol_17() writes, once in the
+               history and once in the log. The image is of version 12, and the backup of version 11
 
 and of three nodes with certificates, each in a folder of its name:
 
@@ -65,14 +67,16 @@ from client import JSON, LOOPBACK, Answer, document_path, wait_until  # noqa: E4
 from cluster import Cluster  # noqa: E402
 from documents import documents, wait_same  # noqa: E402
 from node import Node  # noqa: E402
-from process import run  # noqa: E402
+from process import BINARY, run  # noqa: E402
 from related import Database, command  # noqa: E402
+from releases import protocol_of  # noqa: E402
 from storage.test_scrub import SCRUBS, flip, newest, wait_repaired, zero  # noqa: E402
 
 SMALL_LOG = ["--compact-bytes", "16384"]
 OPTIONS: dict[str, list[str]] = {"log": [], "snapshot": SMALL_LOG, "indexes": SMALL_LOG, "expiring": SMALL_LOG}
 OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = OPTIONS["standby"] = OPTIONS["kinds"] = SMALL_LOG
-WITH_EVERY_FEATURE = ("search", "undos", "strict", "tables", "relations", "repaired", "upserts")
+WITH_EVERY_FEATURE = ("search", "undos", "strict", "tables", "relations", "repaired", "upserts", "sums")
+WITH_ALL_SCHEMAS = ("repaired", "upserts", "sums")
 OPTIONS |= dict.fromkeys(WITH_EVERY_FEATURE, SMALL_LOG)
 TOKEN = "made-elsewhere-for-a-test-of-old-data"
 MANAGER = "made-elsewhere-to-manage-the-old-data"
@@ -144,6 +148,10 @@ QUERIES = [
     "match=oar+stern+daily&words=any", "match=ro&words=typing", "sort=title&collation=caseless",
 ]  # fmt: skip
 UNIQUE_KINDS = [(unique, arrays) for unique in ("true", "ascii", "unicode") for arrays in ("skip", "refuse")]
+OWNER = "abcdefab-1111-4222-8333-abcdefabcdef"
+TAKEN = "2026-03-01T09:00:00.123456Z"
+TIME = {"type": "string", "format": "date-time"}
+PHOTOS = {"properties": {"owner": {"type": "string", "format": "uuid"}, "taken": TIME | {"x-digits": 6}}}
 BINS = 130  # more operations than a small transaction has
 Write = tuple[str, str, str, dict[str, str]]  # method, path, body, headers
 
@@ -334,22 +342,23 @@ def make_and_undo_mistakes(node: Node) -> list[dict[str, object]]:
     for mistake in mistakes:
         assert send(node, mistake).status // 100 == 2
         undone.append({"mistake": node.view()["applied"]})
+    option = ["--change"] if protocol_of(BINARY) < 17 else []
     for each in reversed(undone):
         where = ["--node", node.address, "--data-dir", str(node.data_dir)]
-        run(node.folder, "undo", *where, "--change", str(each["mistake"]), "--yes", status=0)
+        run(node.folder, "undo", *where, *option, str(each["mistake"]), "--yes", status=0)
         each["undo"] = node.view()["applied"]
     return undone
 
 
 def declare_features(node: Node, name: str, part: str) -> None:
     """Declares the strict schemas, tables and relations of the directory with that name."""
-    if name in ("strict", "repaired", "upserts"):
+    if name in ("strict", *WITH_ALL_SCHEMAS):
         declare_strict_schema(node, part)
     if name == "tables":
         declare_table(node, part)
-    if name in ("repaired", "upserts"):
+    if name in WITH_ALL_SCHEMAS:
         declare_table(node, part, AS_NOTES)
-    if name in ("relations", "repaired", "upserts"):
+    if name in ("relations", *WITH_ALL_SCHEMAS):
         declare_relations(node, part)
 
 
@@ -450,6 +459,54 @@ def declare_unique_kinds(node: Node, part: str) -> list[dict[str, object]]:
     return send_twice(node, writes, f"kinds-{part}")
 
 
+def make_mistakes_with_notes(node: Node, part: str) -> dict[str, int]:
+    """Returns the revisions of three mistakes, each of which a later patch of the same field follows. Only the notes
+    of the log tell an undo what to do. The mistake `undone` is taken back here."""
+    db, purses = Database(node), f"purses-{part}"
+
+    def patch(name: str, body: object) -> int:
+        assert db.send("PATCH", f"{purses}/{name}", body).status == 200
+        return int(node.view()["applied"])
+
+    def increment(by: int) -> object:
+        return [{"op": "increment", "path": "/coins", "value": by}]
+
+    revisions = {}
+    for name, mistake, later in [
+        ("incremented", increment(50), increment(7)),
+        ("confirmed", {"coins": 0}, {"coins": 0, "checked": True}),
+        ("undone", increment(50), increment(7)),
+    ]:
+        db.put(f"{purses}/{name}", {"coins": 100})
+        revisions[name] = patch(name, mistake)
+        patch(name, later)
+    command(node, "undo", revisions["undone"], "--data-dir", node.data_dir, "--yes")
+    assert db.get(f"{purses}/undone")["coins"] == 107
+    return revisions
+
+
+def use_protocol_17(node: Node, part: str, keyed: list[dict[str, object]]) -> dict[str, object]:
+    """Writes each kind of unique index, a table with formats, bulk changes with keys, and mistakes with notes. Adds
+    the writes with a key to `keyed`. Returns the bodies of the bulk changes' replays, and the mistakes' revisions.
+    A node forgets keys only once they fill megabytes, so that is left out. progress.py has interrupted changes."""
+    keyed += declare_unique_kinds(node, part)
+    db = Database(node)
+    db.put(f"photos-{part}/schema/current?table=true", PHOTOS)
+    db.put(f"photos-{part}/a", {"owner": OWNER, "taken": TAKEN})
+
+    fees = f"/v1/collections/fees-{part}"
+    changes: list[Write] = [
+        ("POST", fees, "".join(f'{{"id":{n},"fee":{n}}}\n' for n in range(5)), NDJSON),
+        ("PATCH", f"{fees}?fee:gte=1&limit=all", '[{"op":"increment","path":"/fee","value":10}]', PATCH),
+        ("DELETE", f"{fees}?fee:gte=13&limit=all", "", {}),
+        ("DELETE", f"{fees}?fee:eq=0&limit=1", "", {}),  # its entry holds the document
+    ]
+    sent = send_twice(node, changes, f"fees-{part}")
+    keyed += sent
+    replays = {str(each["key"]): send(node, write, str(each["key"])).json() for write, each in zip(changes, sent)}
+    return {"part": part, "replays": replays, "mistakes": make_mistakes_with_notes(node, part)}
+
+
 def damage_and_repair(node: Node) -> None:
     """Runs a stopped node until it has repaired its snapshot and meta files."""
     options = node.options
@@ -501,6 +558,7 @@ def make(name: str, folder: Path) -> None:
     declare_features(node, name, "first")
     bulk = [use_bulk_commands(node, "first")] if name == "repaired" else []
     numbered = [use_protocol_16(node, "first")] if name == "upserts" else []
+    summed = [use_protocol_17(node, "first", keyed)] if name == "sums" else []
     if name in WITH_EVERY_FEATURE:
         parts = [use_every_feature(node, "first", keyed)]
         move_log_to_history(node)
@@ -534,7 +592,9 @@ def make(name: str, folder: Path) -> None:
         bulk.append(use_bulk_commands(node, "second"))
     if name == "upserts":
         numbered.append(use_protocol_16(node, "second"))
-    undone = make_and_undo_mistakes(node) if name in ("undos", "repaired", "upserts") else []
+    if name == "sums":
+        summed.append(use_protocol_17(node, "second", keyed))
+    undone = make_and_undo_mistakes(node) if name in ("undos", *WITH_ALL_SCHEMAS) else []
     if name in ("history", "standby", "kinds", *WITH_EVERY_FEATURE):
         run(folder, "backup", "--node", node.address, "--overwrite", HERE / f"{name}.backup", status=0)
     wait_same(cluster.nodes)
@@ -546,7 +606,7 @@ def make(name: str, folder: Path) -> None:
         for each in cluster.nodes:
             archive.add(each.data_dir, each.name if len(cluster.nodes) > 1 else ".", filter=without_owner)
     noted = {"documents": found, "keyed": keyed, "parts": parts, "undone": undone, "bulk": bulk, "numbered": numbered}
-    write_notes(HERE / f"{name}.json", noted)
+    write_notes(HERE / f"{name}.json", noted | {"summed": summed})
 
 
 def back_up_stored(name: str, folder: Path) -> None:
