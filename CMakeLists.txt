@@ -8,7 +8,7 @@ if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR AND EXISTS "${CMAKE_BINARY
     "  cmake -S '${CMAKE_SOURCE_DIR}' -B '${CMAKE_SOURCE_DIR}/build'\n")
 endif()
 
-project(Coracle VERSION 0.11.0 LANGUAGES C
+project(Coracle VERSION 0.12.0 LANGUAGES C
   DESCRIPTION "A small replicated store of JSON documents")
 
 # Inside another project (FetchContent, add_subdirectory) this is the library alone, docs/reference/library.md.

@@ -365,7 +365,7 @@ def restart(nodes: Nodes, _: range) -> object:
 
 
 def events_since(field: str) -> Work:
-    """Only the pages in UTC are compared, since the last release compares the other times as text."""
+    """Only the pages in UTC are compared, since the last release sorts the other times as text."""
     work = page(lambda n: f"{field}:gte={utc_text(n % 360)}&sort={field}", collection=EVENTS)
     return work if field == "utc" else lambda nodes, numbers: bool(work(nodes, numbers))
 
@@ -432,12 +432,11 @@ ROWS = [
     Row("import and drop", PLAIN, import_and_drop),
     Row("bulk delete without a check", EMPTY, delete_copies("status:exists=true"), between=load_copies),
     Row("bulk delete by a range", EMPTY, delete_copies("total:gte=0"), between=load_copies),
-    Row("bulk delete by a negation", EMPTY, delete_copies("status:ne=none"), between=load_copies,
-        does_more_since=(0, 11)),
+    Row("bulk delete by a negation", EMPTY, delete_copies("status:ne=none"), between=load_copies),
     Row("scan of times in UTC", TIMES, events_since("utc"), 10),
-    Row("scan of times with offsets", TIMES, events_since("local"), 10, does_more_since=(0, 11)),
+    Row("scan of times with offsets", TIMES, events_since("local"), 10, does_more_since=(0, 12)),
     Row("page of times in UTC", INDEXED_TIMES, events_since("utc"), 500),
-    Row("page of times with offsets", INDEXED_TIMES, events_since("local"), 100, does_more_since=(0, 11)),
+    Row("page of times with offsets", INDEXED_TIMES, events_since("local"), 100, does_more_since=(0, 12)),
     Row("write between scans", SCANNED, send(put), 500, between=scan_fields),
     Row("patch between scans", SCANNED, send(count_view), 500, between=scan_fields),
     Row("insert between scans", SCANNED, send(insert), 500, between=scan_fields),

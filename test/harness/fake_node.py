@@ -28,7 +28,7 @@ class FakeNode:
         self.asked = []
         self.credentials = []
         self.headers = {}  # of the last request
-        self.own_headers = {"Coracle-Protocol": "17"}  # of each response
+        self.own_headers = {"Coracle-Protocol": "18"}  # of each response
         node = self
 
         class Handler(BaseHTTPRequestHandler):

@@ -38,7 +38,7 @@ class Node(Process):
         ]  # fmt: skip
 
     def default_variables(self):
-        """Most tests on a network send no tokens. The last release would refuse the option, but not the variable."""
+        """Most tests on a network send no tokens."""
         is_on_network = re.search(r" --http[ =](?!127\.|\[::1\])", " ".join(map(str, self.arguments())))
         return super().default_variables() | ({"CORACLE_OPEN": "1"} if is_on_network and self.is_kept_open else {})
 

@@ -5,7 +5,7 @@ import { MINIMAL, findCurrentNode } from './cluster.js';
 import { hasDottedName, rejectPathsInMatches } from './dotted.js';
 import { sendNotingDoubt, unknownOutcome } from './doubt.js';
 import { writeParameters } from './encode.js';
-import { hasCode, revisionOf } from './errors.js';
+import { revisionOf } from './errors.js';
 import { stringify } from './json.js';
 import { sendChange } from './matches.js';
 import { reviveDocument } from './model.js';
@@ -47,18 +47,12 @@ export async function patchMatches(db, collection, filter, changes, given) {
   return changeMatches(db, matches, patch, options);
 }
 
-/** With its key, a retry continues the change. A cluster whose upgrade is not finished refuses the key, and gets one
- *  attempt without.
+/** With its key, a retry continues the change.
  *  @param {Coracle} db @param {string} method @param {string} path @param {Options} options */
 async function sendBulkChange(db, method, path, options) {
   const deadline = now() + Number(options.attemptSeconds) * 1000;
-  try {
-    const headers = { ...MINIMAL, 'Idempotency-Key': newId() };
-    return (await sendNotingDoubt(db, method, path, { ...options, headers }, deadline)).reply;
-  } catch (error) {
-    if (!hasCode(error, 'invalid_idempotency_key')) throw error;
-  }
-  return db.request(method, path, { ...options, headers: MINIMAL, retry: 'never' });
+  const headers = { ...MINIMAL, 'Idempotency-Key': newId() };
+  return (await sendNotingDoubt(db, method, path, { ...options, headers }, deadline)).reply;
 }
 
 /** @param {Coracle} db @param {Matches} matches @param {any} patch none to delete

@@ -1,7 +1,7 @@
 // Stores many documents as an import.
 //
-// import_sender.js makes each line take effect once. During an upgrade it cannot. So every document has its id before
-// it is sent, and a repeated line stores no second copy.
+// import_sender.js makes each line take effect once. Every document has its id before it is sent, so a lost response
+// loses no id.
 //
 // A new id is a ULID, or a reserved number if the model, the list of schemas or the node's refusal says that the ids
 // are serial.
@@ -243,14 +243,14 @@ async function sendLines({ path, sender, isLookup }, lines) {
   let encoded = '';
   for (const line of lines) encoded += `${textOfLine(line)}\n`;
   const results = new Array(lines.length);
-  const sending = isLookup ? sender.sendWithoutKey(path, encoded, results) : sender.write(path, encoded, results);
-  const isRepeat = await sending.catch((error) => {
+  const sending = isLookup ? sender.lookUp(path, encoded, results) : sender.write(path, encoded, results);
+  await sending.catch((error) => {
     results.forEach((result, i) => noteResult(lines[i], result));
     throw error;
   });
   lines.forEach((line, i) => {
     noteResult(line, results[i]);
-    line.isInDoubt ||= isRepeat || !line.result || line.result.status === 504;
+    line.isInDoubt ||= line.result?.status === 504;
   });
 }
 
@@ -280,15 +280,6 @@ async function recoverResults(db, collection, target, lines) {
     const isOvertaken = line.id !== undefined && (lastStored.get(String(line.id)) ?? -1) > line.index;
     if (line.result === LOST_FAILURE && !isOvertaken) line.result = undefined;
   }
-}
-
-/** Finds out whether a document that exists is the one that an attempt without an idempotency key has stored.
- *  @param {Collection} collection @param {ImportLine} line @param {AbortSignal} [signal] */
-async function recognizeOwn(collection, line, signal) {
-  const read = async () => stringify((await collection.get(line.id, { signal })) ?? null);
-  // If the schema has changed the line, only the node can compare it.
-  const isOwn = line.hasNewId || (line.result.equal ?? (await read()) === stringify(parse(textOfLine(line))));
-  if (isOwn) line.result = { status: 201 };
 }
 
 /** Writes each line only if its document is unchanged since the model has seen it.
@@ -354,12 +345,8 @@ async function importLines(db, collection, target, all, signal) {
   for (let lines = all, failures = 0; lines.length > 0; failures++) {
     await sendLines(target, lines);
     await recoverResults(db, collection, target, lines);
-    const existing = lines.filter(({ isInDoubt, result }) => isInDoubt && result?.code === 'document_exists');
-    const withoutModel = db.collection(collection.name);
-    if (!target.key) await Promise.all(existing.map((line) => recognizeOwn(withoutModel, line, signal)));
-    // Without the rest of its group, a line with a repeated key would be stored. An idempotency key has settled that.
-    const isSettled = target.sender.usesKeys && !target.isLookup;
-    const undecided = isSettled ? [] : lines.filter((line) => line.group && needsRetry(line));
+    // Without the rest of its group, a lookup would not notice a repeated key. A write's summary has settled that.
+    const undecided = target.isLookup ? lines.filter((line) => line.group && needsRetry(line)) : [];
     const groups = new Set(undecided.map(({ group }) => group));
     lines = lines.filter((line) => needsRetry(line) || groups.has(line.group));
     if (lines.length === 0) return;
@@ -384,7 +371,6 @@ async function numberLines(db, { name }, lines, signal) {
   if (first === undefined) return;
   unnumbered.forEach((line, i) => {
     line.id = first + i;
-    // Unlike a ULID, a number may be another client's given id, so only an equal document counts as the line's own.
     line.hasNewId = line.isInDoubt = false;
     line.result = undefined;
   });
@@ -493,7 +479,7 @@ function needNothingOfModel(collection, rows) {
  *  @param {Import} target @param {object[]} rows */
 async function sendPlainRows({ path, sender }, rows) {
   const { count, characters } = BATCH_BY_KEY;
-  const sent = { ids: /** @type {api.Id[]} */ ([]), results: /** @type {any[]} */ ([]), isInDoubt: false };
+  const sent = { ids: /** @type {api.Id[]} */ ([]), results: /** @type {any[]} */ ([]) };
   const bodies = [];
   try {
     for (let start = 0; start < rows.length; start += count) bodies.push(stringify(rows.slice(start, start + count)));
@@ -504,15 +490,13 @@ async function sendPlainRows({ path, sender }, rows) {
 
   for (const encoded of bodies) {
     const results = new Array(Math.min(count, rows.length - sent.ids.length)).fill(undefined);
-    const isRepeat = await sender.write(path, encoded, results).catch((error) => {
+    await sender.write(path, encoded, results).catch((error) => {
       if (error instanceof CoracleError) {
         Object.assign(error.problem, { ids: rows.map((_, i) => sent.ids[i] ?? null), failures: [] });
       }
       throw error;
     });
-    if (!results.every((result) => result?.status < 300 && result !== LOST_SUCCESS)) {
-      return { ...sent, results, isInDoubt: isRepeat || results.some((result) => !result || result.status === 504) };
-    }
+    if (!results.every((result) => result.status < 300 && result !== LOST_SUCCESS)) return { ...sent, results };
     for (const { id } of results) sent.ids.push(id);
   }
   return sent;
@@ -521,13 +505,13 @@ async function sendPlainRows({ path, sender }, rows) {
 /** Gives the lines the results of sendPlainRows(), so that no stored row is sent again.
  *  @param {Coracle} db @param {Collection} collection @param {Import} target @param {ImportLine[]} lines
  *  @param {Awaited<ReturnType<typeof sendPlainRows>>} sent */
-async function continuePlainRows(db, collection, target, lines, { ids, results, isInDoubt }) {
+async function continuePlainRows(db, collection, target, lines, { ids, results }) {
   for (const [i, id] of ids.entries()) Object.assign(lines[i], { id, result: { status: 200 } });
   const batch = lines.slice(ids.length, ids.length + results.length);
   for (const [i, line] of batch.entries()) {
     noteResult(line, results[i]);
+    line.isInDoubt = line.result.status === 504;
     if (needsRetry(line)) line.result = undefined;
-    line.isInDoubt = isInDoubt;
   }
   await recoverResults(db, collection, target, batch);
 }

@@ -3,12 +3,11 @@
 // Each batch has an idempotency key, so a retry continues it, and no line takes effect twice. The retry's response
 // lacks the results of earlier attempts, but its summary says which of their lines have failed.
 //
-// The attempts are also numbered, so a batch that changes nothing needs no log entry. A cluster whose upgrade is not
-// finished refuses the key. There each attempt may take effect, but an abandoned one cannot undo later writes.
+// The attempts are also numbered, so a batch that changes nothing needs no log entry.
 
 import { newAttemptId } from './attempts.js';
 import { sendNotingDoubt, unknownOutcome } from './doubt.js';
-import { CoracleError, hasCode } from './errors.js';
+import { CoracleError } from './errors.js';
 import { FieldsSince } from './fields_since.js';
 import { parse } from './json.js';
 import { backoffMs, newId, now, pause } from './time.js';
@@ -26,8 +25,6 @@ export const LOST_FAILURE = {
 export class ImportSender {
   /** By this id, one undo takes back all of the call's writes. */
   changeId = newId();
-  /** It turns false once the cluster has refused a key. */
-  usesKeys = true;
   #attemptId = newAttemptId();
   #fieldsSince = new FieldsSince();
   #db;
@@ -39,27 +36,16 @@ export class ImportSender {
     this.#signal = signal;
   }
 
-  /** Sends a batch. Returns true if an attempt may have stored a line although its result does not say so.
+  /** Sends a lookup, which has no effect and so needs no key. Lines may remain without a result.
+   *  @param {string} path @param {string} encoded @param {any[]} results */
+  async lookUp(path, encoded, results) {
+    await this.#send(path, encoded, {}, results);
+  }
+
+  /** Sends a batch, and gives each line its result.
    *  @param {string} path @param {string} encoded
    *  @param {any[]} results has a place for each line, and keeps what is known if the call throws */
   async write(path, encoded, results) {
-    try {
-      if (this.usesKeys) await this.#sendWithKey(path, encoded, results);
-    } catch (error) {
-      if (!hasCode(error, 'invalid_idempotency_key')) throw error;
-      this.usesKeys = false;
-    }
-    return !this.usesKeys && this.sendWithoutKey(path, encoded, results);
-  }
-
-  /** Like write(), but also for lookups. Lines may remain without a result.
-   *  @param {string} path @param {string} encoded @param {any[]} results */
-  async sendWithoutKey(path, encoded, results) {
-    return (await this.#send(path, encoded, {}, results)).isRepeat;
-  }
-
-  /** @param {string} path @param {string} encoded @param {any[]} results */
-  async #sendWithKey(path, encoded, results) {
     const headers = { 'Idempotency-Key': newId() };
     const withSummary = `${path}${path.includes('?') ? '&' : '?'}summary=true`;
     let deadline;
@@ -85,7 +71,7 @@ export class ImportSender {
     const prefer = this.#fieldsSince.headers(`change=${this.changeId}`, this.#attemptId);
     const headers = { 'Content-Type': 'application/x-ndjson', ...prefer, ...others };
     const options = { encoded, headers, raw: true, signal: this.#signal };
-    const { reply, isRepeat } = await sendNotingDoubt(this.#db, 'POST', path, options);
+    const { reply } = await sendNotingDoubt(this.#db, 'POST', path, options);
     const { body } = this.#fieldsSince.note(reply);
 
     // If a proxy has cut the response, its last line is incomplete.
@@ -93,7 +79,7 @@ export class ImportSender {
     const summary = lines.at(-1)?.summary;
     if (summary || lines.at(-1)?.code === 'change_interrupted') lines.pop();
     for (const result of lines) results[result.line - 1] = result;
-    return { summary, isRepeat, resultsCount: lines.length };
+    return { summary, resultsCount: lines.length };
   }
 }
 

@@ -111,10 +111,6 @@ class _ImportKey:
         self._groups[number] = group
         return None
 
-    @property
-    def has_groups(self) -> bool:
-        return bool(self._groups)
-
     def group_of(self, number: int) -> Iterable[int]:
         return self._groups[number].values() if number in self._groups else (number,)
 

@@ -3,8 +3,7 @@
 Each batch has an idempotency key, so a retry continues it, and no line takes effect twice. The retry's response lacks
 the results of earlier attempts, but its summary says which of their lines have failed.
 
-The attempts are also numbered, so a batch that changes nothing needs no log entry. A cluster whose upgrade is not
-finished refuses the key. There each attempt may take effect, but an abandoned one cannot undo later writes."""
+The attempts are also numbered, so a batch that changes nothing needs no log entry."""
 
 from __future__ import annotations
 
@@ -42,21 +41,9 @@ class _ImportSender:
         self._db, self._url = db, url
         self.change = f"change={_new_id()}"  # With this id, an undo takes all batches back together.
         self.fields_since, self._attempt_id = _FieldsSince(), _new_attempt_id()
-        self.uses_keys = True  # It turns False once the cluster has refused a key.
 
-    async def send(self, batch: _ImportBatch, seconds_left: float) -> None:
-        """With an idempotency key, each line gets its result, or this raises. Without, it makes one attempt that may
-        take effect, and the caller repeats lines for `seconds_left`."""
-        try:
-            if self.uses_keys:
-                return await self._send_with_key(batch)
-        except CoracleError as error:
-            if error.code != "invalid_idempotency_key":
-                raise
-            self.uses_keys = False
-        await self._attempt(self._url, {}, batch, seconds_left)
-
-    async def _send_with_key(self, batch: _ImportBatch) -> None:
+    async def send(self, batch: _ImportBatch) -> None:
+        """Gives each line its result, or raises."""
         url, key = f"{self._url}{'&' if '?' in self._url else '?'}summary=true", {"Idempotency-Key": _new_id()}
         request, seconds_left = f"POST {url.partition('?')[0]}", self._db.retry_seconds
         for failures in itertools.count():

@@ -1,5 +1,4 @@
-"""Stores many documents as imports. import_sender.py makes each line take effect once. During an upgrade it cannot, so
-the ids make a repetition safe.
+"""Stores many documents as imports. import_sender.py makes each line take effect once.
 
 With `by`, the key takes the place of the id: the node makes the ids, and leaves a repeated line's document alone. If a
 model needs the stored documents, they are found first."""
@@ -12,10 +11,10 @@ import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, cast
 
-from .arguments import _name, _query, _rows_of, _segment
+from .arguments import _name, _query, _rows_of
 from .clock import _backoff_seconds, _new_id
 from .cluster import _Cluster
-from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _unavailable
+from .errors import Conflict, CoracleError, Document, Unavailable, _unavailable
 from .field_rules import _FieldRules
 from .filters import _encode_filter
 from .import_keys import _ImportKey
@@ -125,7 +124,7 @@ class _Import:
         for start, body in zip(starts, bodies):
             batch = _ImportBatch(body, min(_BATCH_LINES_MAX, len(rows) - start))
             try:
-                await self._sender.send(batch, self._db.retry_seconds)
+                await self._sender.send(batch)
             except CoracleError as error:
                 error.problem.update(ids=[*self._ids, *[None] * (len(rows) - start)], failures=[])
                 raise
@@ -446,10 +445,10 @@ class _Import:
             self._missing_parents[line.number] = str(result["other_id"])
         self._failures.append({"index": line.number, "id": None if line.id is _PENDING_ID else line.id, **problem})
 
-    async def _send_batch(self, batch: list[_Line], seconds_left: float) -> _ImportBatch:
+    async def _send_batch(self, batch: list[_Line]) -> _ImportBatch:
         sent = _ImportBatch("".join(line.text for line in batch), len(batch))
         try:
-            await self._sender.send(sent, seconds_left)
+            await self._sender.send(sent)
         except CoracleError as error:
             error.outcome_unknown |= any(line.number in self._in_doubt for line in batch)
             for number, result in sent.results.items():
@@ -484,35 +483,27 @@ class _Import:
 
     async def _store(self, batch: list[_Line], sent: _ImportBatch | None = None) -> None:
         """With `sent`, the first attempt is made already."""
-        sent = sent or await self._send_batch(batch, self._db.retry_seconds)
+        sent = sent or await self._send_batch(batch)
         deadline, failures = time.monotonic() + self._db.retry_seconds, 0
         extended = deadline + self._db.attempt_seconds
         while True:
-            sent = sent or await self._send_batch(batch, deadline - time.monotonic())
+            sent = sent or await self._send_batch(batch)
             results, cause, sent = sent.results, sent.cause, None
             if isinstance(cause, _Silence):
                 deadline = extended
             again, unnumbered = [], {}
-            if self._sender.uses_keys:
-                undecided = await self._recover_results(batch, results)
-            else:
-                undecided = self._undecided_groups(batch, results)
+            undecided = await self._recover_results(batch, results)
             for number, line in enumerate(batch, 1):
-                result = results.get(number)
-                if result is not None and result["status"] < 300 and line.number not in undecided:
-                    self._note_success(line, result)
-                    continue
-                if result is None or result["status"] == 504:
+                result = results[number]
+                if result["status"] == 504:
                     self._in_doubt.add(line.number)
-                if result is None:
-                    again.append(line)
+                if result["status"] < 300:
+                    self._note_success(line, result)
                 elif _needs_retry(result):
                     again.append(line)
                     cause = CoracleError({"detail": "A document was not stored.", **result})
                 elif line.number in undecided:
                     again.append(line)
-                elif not self._key and await self._was_stored_before(line, result):
-                    self._note_stored(line)
                 elif result["code"] == "document_exists" and (id := self._id_of_rival(line, result)):
                     # Another client has created it since the read. _send() goes on with the rewrites.
                     rewrite = await self._rewriter.prepare_again(id, functools.partial(self._write_for, id))
@@ -537,30 +528,12 @@ class _Import:
             await self._db._runtime.sleep(_backoff_seconds(failures))
             failures += 1
 
-    def _undecided_groups(self, batch: list[_Line], results: Mapping[Any, Document]) -> set[int]:
-        """Returns the lines whose group must be sent again. Alone, a line with a repeated key would be stored."""
-        if not self._key or not self._key.has_groups:
-            return set()
-        failed = (line for n, line in enumerate(batch, 1) if n not in results or _needs_retry(results[n]))
-        return {each for line in failed for each in self._key.group_of(line.number)}
-
     def _id_of_rival(self, line: _Line, result: Document) -> str | None:
         """Returns the id of the document that a line has met, if the line can be written over it."""
         if not self._key:
             return str(line.id) if str(line.id) in self._dependents else None
         has_met_key = line.id is None and line.number in self._unfound and self._reads_first
         return self._aim_at(line.number, result["id"]) if has_met_key else None
-
-    async def _was_stored_before(self, line: _Line, result: Document) -> bool:
-        if result["code"] != "document_exists":
-            return False
-        if not line.has_new_id and line.number in self._in_doubt:
-            if "equal" in result:  # The node has completed the line, so only the node can compare it.
-                return bool(result["equal"])
-            with _ignoring("document_not_found"):
-                stored = (await self._db._request("GET", f"{self._path}/{_segment(line.id)}")).body
-                return bool({**stored, "id": None} == {**self._db._parse(line.text.encode()), "id": None})
-        return line.has_new_id
 
 
 def _without_same_fields(db: _Cluster, old: Document, new: Document) -> tuple[Document, Document]:

@@ -115,16 +115,6 @@ async def _send_change(query: _Query, patch: object, send: Callable[[str, object
 
 
 async def _send_bulk_change(db: _Cluster, method: str, url: str, body: object, seconds: float) -> Reply:
-    """A cluster whose upgrade is not finished refuses the key, and gets one attempt without."""
-    try:
-        return await _send_with_key(db, method, url, body, seconds)
-    except CoracleError as error:
-        if error.code != "invalid_idempotency_key":
-            raise
-    return await db._request(method, url, body, headers=_MINIMAL, retry="never", attempt_seconds=seconds)
-
-
-async def _send_with_key(db: _Cluster, method: str, url: str, body: object, seconds: float) -> Reply:
     """A retry continues the change. The time for retries begins at the first failure, since the change may have run
     for minutes by then. It ends with the call's timeout."""
     headers, deadline = {**_MINIMAL, "Idempotency-Key": _new_id()}, time.monotonic() + seconds

@@ -29,8 +29,8 @@ enum {
   JSON_PATCH_WORK_MAX = 1024,
 };
 
-/* The clients add this name, with the value null, to an object of positions. Only with that mark does a
- * leader of the last release merge it into an array. This release skips the mark. */
+/* The clients of the last release add this name, with the value null, to an object of positions. The node
+ * skips it. */
 #define JSON_MERGE_ELEMENTS "\"$elements\""
 
 enum json_patch_kind { JSON_PATCH, JSON_MERGE_PATCH };

@@ -44,19 +44,17 @@ bool unique_request_read_arrays(struct unique_request *request, struct slice wor
 }
 
 enum uniqueness unique_request_resolve(struct unique_request request, struct slice name,
-                                       enum uniqueness stored, uint64_t protocol) {
+                                       enum uniqueness stored) {
   if (request.kind == UNIQUE_NONE) return UNIQUE_NONE;
-  const bool has_new_kinds = protocol >= PROTOCOL_UNIQUE_KINDS;
 
   enum uniqueness comparison = uniqueness_comparison(request.kind);
   if (request.is_folding_open && uniqueness_ignores_case(stored))
     comparison = uniqueness_comparison(stored);
-  else if (request.is_folding_open && has_new_kinds)
+  else if (request.is_folding_open)
     comparison = UNIQUE_UNICODE;
 
   bool refuses_arrays = uniqueness_refuses_arrays(request.kind);
-  if (request.are_arrays_open)
-    refuses_arrays = stored != UNIQUE_NONE ? uniqueness_refuses_arrays(stored) : has_new_kinds;
+  if (request.are_arrays_open) refuses_arrays = stored == UNIQUE_NONE || uniqueness_refuses_arrays(stored);
   return refuses_arrays && index_may_meet_arrays(name) ? comparison | UNIQUE_REFUSES_ARRAYS : comparison;
 }
 

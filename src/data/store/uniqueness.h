@@ -66,10 +66,8 @@ struct unique_request {
 bool unique_request_read(struct unique_request *, struct slice word);
 /* Then takes the word of `arrays`: skip or refuse. Returns false for any other. */
 bool unique_request_read_arrays(struct unique_request *, struct slice word);
-/* Returns the kind that the request means for an index. `stored` is its present kind, if it has one, and
- * `protocol` is the cluster's version. */
-enum uniqueness unique_request_resolve(struct unique_request, struct slice name, enum uniqueness stored,
-                                       uint64_t protocol);
+/* Returns the kind that the request means for an index. `stored` is its present kind, if it has one. */
+enum uniqueness unique_request_resolve(struct unique_request, struct slice name, enum uniqueness stored);
 
 /* ---- Names ---- */
 

@@ -140,8 +140,7 @@ void key_limit_step(struct node *node) {
   }
   if (k->term == 0 || node->outbox.now_ms >= k->next_period_ms) begin_period(node);
 
-  /* An older cluster can forget no key, so no wait would end. */
-  if (k->limit_bytes == 0 || store_protocol(store) < PROTOCOL_FORGOTTEN_KEYS) return;
+  if (k->limit_bytes == 0) return;
   const uint64_t bytes = store_forgettable_key_bytes(store);
   if (bytes > parts_of_limit(k, FORGET_PARTS)) forget_old_keys(node, bytes);
 

@@ -1,7 +1,6 @@
 #include "declarations/admission.h"
 
 #include "api/problem.h"
-#include "base/protocol.h"
 #include "schema/formats.h"
 #include "schema/lost_digits.h"
 #include "tables/conformance.h"
@@ -25,14 +24,6 @@ bool admission_is_needed(const struct exchange *x, struct slice collection, stru
   const struct stored_schema now = stored_schema_parse(replica_newest_schema(x->replica, collection).body);
   if (now.json.n == 0 || wanted.kind > now.kind || wanted.json.n > SCHEMA_BYTES_MAX) return true;
   return !texts_are_equal(x, now.json, wanted.json);
-}
-
-bool cluster_allows_formats(const struct exchange *x, struct error *error) {
-  return replica_protocol_version(x->replica) >= PROTOCOL_FORMATS ||
-         error_set(error, PROBLEM_CLUSTER_TOO_OLD,
-                   "Nodes of " OLDEST_PEER_RELEASE
-                   " can neither keep a table's microseconds nor check its UUIDs. "
-                   "Upgrade all nodes, and run 'coracle upgrade --finish'.");
 }
 
 /* Returns false if the schema has the feature. `predicate` continues the words "The keyword at PATH". */
@@ -62,7 +53,7 @@ static bool require_no_void_rule(const struct schema *schema, const char *advice
   return false;
 }
 
-static bool check_table(const struct exchange *x, struct kind_parameters given, struct stored_schema wanted,
+static bool check_table(struct kind_parameters given, struct stored_schema wanted,
                         const struct schema *written, const struct schema *compiled, struct error *error) {
   static const char void_advice[] = "A table cannot have a rule that does nothing.";
   if (!require_no_void_rule(written, void_advice, error) ||
@@ -73,12 +64,11 @@ static bool check_table(const struct exchange *x, struct kind_parameters given, 
   if (wanted.has_formats || given.formats != FLAG_MISSING ||
       !schema_find_feature(written, FEATURE_MICROSECONDS, NULL))
     return true;
-  return cluster_allows_formats(x, error) &&
-         require_absent(
-             written, FEATURE_MICROSECONDS,
-             "is only a note in this table, as in Coracle 0.10.0. To make it and \"format\":\"uuid\" "
-             "act, declare the table with formats=true. To keep them as notes, use formats=false.",
-             error);
+  return require_absent(
+      written, FEATURE_MICROSECONDS,
+      "is only a note in this table, as in Coracle 0.10.0. To make it and \"format\":\"uuid\" "
+      "act, declare the table with formats=true. To keep them as notes, use formats=false.",
+      error);
 }
 
 #define NOTES_ADVICE "If it is only a note, as in somebody else's schema, use strict=false."
@@ -102,7 +92,7 @@ bool admission_check(const struct exchange *x, struct slice collection, struct k
                      struct error *error) {
   static const char needs_table[] =
       "acts only in a table. Declare the schema with table=true, or remove the keyword.";
-  if (wanted.kind == SCHEMA_TABLE) return check_table(x, given, wanted, written, compiled, error);
+  if (wanted.kind == SCHEMA_TABLE) return check_table(given, wanted, written, compiled, error);
   if (!require_absent(written, FEATURE_TIMESTAMP, needs_table, error) ||
       !require_absent(written, FEATURE_EXTENSION, needs_table, error) ||
       !require_absent(written, FEATURE_MICROSECONDS, needs_table, error))

@@ -35,7 +35,4 @@ bool admission_check(const struct exchange *, struct slice collection, struct ki
 bool admission_check_digits(const struct exchange *, const struct schema *stored, const struct schema *next,
                             struct error *);
 
-/* Returns false unless the cluster's protocol version allows a table with the mark `formats`. */
-bool cluster_allows_formats(const struct exchange *, struct error *);
-
 #endif

@@ -16,8 +16,5 @@ bool schema_is_declared(const struct exchange *, struct slice collection, struct
  */
 bool schema_declaration_propose(struct exchange *, struct job *, struct slice collection, struct slice text,
                                 uint64_t greatest_id, struct error *);
-/* Returns the stored text of a backup's schema, whose JSON is valid. A cluster that cannot store the mark
- * `formats` yet gets the text without it, if the table means the same then. */
-struct slice schema_for_cluster(const struct exchange *, struct slice text);
 
 #endif

@@ -421,7 +421,6 @@ static enum api_action respond_ready(struct exchange *x) {
   struct bytes body = {0};
   /* A node learns only by catching up that its cluster's last upgrade is not finished. */
   if (x->view->needs_upgrade != NULL) return respond_not_ready(&x->response, x->view->needs_upgrade);
-  if (api_would_close_cluster(x->api, x->view)) return access_respond_would_close(x);
   if (parameter_equals(x, "indexes", "true") && store_count_index_builds(replica_store(x->replica)) > 0)
     return respond_not_ready(&x->response,
                              "This node is still building indexes. GET /v1/indexes shows which, and "

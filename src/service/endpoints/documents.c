@@ -258,14 +258,6 @@ const struct parameter patch_parameters[] = {
     {0},
 };
 
-bool document_write_validate(struct exchange *x) {
-  return document_filter_validate(x) && document_filter_check_leader(x);
-}
-
-bool document_patch_validate(struct exchange *x) {
-  return document_write_validate(x) && patch_check_leader(x);
-}
-
 enum api_action document_patch(struct exchange *x) {
   const bool creates = parameter_equals(x, "create", "true");
   struct command command = {.type = COMMAND_PUT,
@@ -302,7 +294,7 @@ static bool delete_body_has_conditions(struct exchange *x, struct slice body) {
 }
 
 bool document_delete_validate(struct exchange *x) {
-  if (!document_write_validate(x)) return false;
+  if (!document_filter_validate(x)) return false;
   return body_is_blank(x) || !delete_body_has_conditions(x, json_trim(x->body)) ||
          reject_request(
              x, PROBLEM_MALFORMED_REQUEST,
@@ -376,7 +368,7 @@ static bool query_has_empty_part(const struct http_request *request) {
 }
 
 bool collection_drop_validate(struct exchange *x) {
-  /* A script's filter may have been empty. A follower checks this itself, so no older leader gets it. */
+  /* A script's filter may have been empty. A follower checks this itself, since a redirect may lose the ?. */
   if (!deletes_by_filter(x) && query_has_empty_part(x->request))
     return reject_request(
         x, PROBLEM_INVALID_PARAMETER,

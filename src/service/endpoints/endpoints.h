@@ -9,8 +9,7 @@
 /* Single documents, and dropping a collection: documents.c */
 endpoint document_get, document_post, document_put, document_patch, document_delete, collection_drop;
 bool document_post_validate(struct exchange *), document_delete_validate(struct exchange *);
-bool document_write_validate(struct exchange *), document_patch_validate(struct exchange *),
-    collection_drop_validate(struct exchange *);
+bool collection_drop_validate(struct exchange *);
 extern const struct parameter patch_parameters[], drop_parameters[];
 
 /* Lists of collections and of documents: lists.c */
@@ -29,7 +28,6 @@ size_t changes_count_open_streams(struct api *);
 /* Access tokens: tokens.c */
 endpoint tokens_get, token_add, token_set, token_renew, token_remove, token_remove_former,
     token_remove_latter;
-bool token_put_check_leader(struct exchange *);
 
 /* The status of the node and the cluster: cluster.c */
 endpoint root_get, livez_get, readyz_get, cluster_get, events_get;

@@ -211,7 +211,7 @@ static void append_last_line(const struct backup_checksum *checksum, uint64_t do
 static size_t find_end_of_part(const struct backup_writer *writer, struct slice text) {
   const size_t last_at =
       writer->part_bytes < BACKUP_PART_BYTES ? BACKUP_PART_BYTES - writer->part_bytes - 1 : 0;
-  if (!writer->has_parts || last_at >= text.n) return 0;
+  if (last_at >= text.n) return 0;
   const char *line_end = memchr(text.at + last_at, '\n', text.n - last_at);
   return line_end != NULL ? (size_t)(line_end + 1 - text.at) : 0;
 }

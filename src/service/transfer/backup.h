@@ -50,9 +50,8 @@
  *   4  tokens            9  tables
  *   5  unique indexes   10  counters, references, or extended tables
  *
- * Version 11 names the kind of a unique index exactly (store/uniqueness.h), and is written once the cluster
- * has PROTOCOL_UNIQUE_KINDS. In every version, "caseless" means "ascii", and an index without "arrays" skips
- * them.
+ * Version 11 names the kind of a unique index exactly (store/uniqueness.h). In every version, "caseless"
+ * means "ascii", and an index without "arrays" skips them.
  *
  * From version 5 on, the first line of a backup with tokens also has "tokens":true. From version 11 on, a
  * backup without them still has the line of "anyone", unless that may do everything. */
@@ -64,7 +63,6 @@
 enum {
   BACKUP_VERSION_TOKENS = 4,
   BACKUP_VERSION_SCHEMAS = 6,
-  BACKUP_VERSION_RELATIONS = 10,
   BACKUP_VERSION = 11,
   BACKUP_FRAME_BYTES_MAX = 256, /* of the line of a document, beside the document */
   BACKUP_PART_BYTES = 64 * 1024,
@@ -134,9 +132,8 @@ struct backup_checksum {
   uint8_t state[88]; /* an XXH64_state_t, whose header stays in backup.c */
 };
 
-/* Adds the checksums to a backup that is being written. The caller sets `has_parts`, and zeroes the rest. */
+/* Adds the checksums to a backup that is being written. Start with a zeroed struct. */
 struct backup_writer {
-  bool has_parts;
   struct backup_checksum checksum;
   uint64_t parts_n;  /* that have ended */
   size_t part_bytes; /* of the next one, so far */

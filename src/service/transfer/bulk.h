@@ -28,7 +28,5 @@ bool import_validate_request(struct exchange *);
 
 endpoint backup_get, backup_confirm, backup_post;
 extern const struct parameter backup_parameters[], confirm_parameters[], restore_parameters[];
-/* Refuses a restore that a leader of the last release would run. */
-bool restore_validate(struct exchange *);
 
 #endif

@@ -1,8 +1,6 @@
 /* The parameters of every import. Those that say how a file is read are in import_csv.c. */
 #include "api/content.h"
-#include "api/leader.h"
 #include "api/parameters.h"
-#include "store/stored_schema.h"
 #include "transfer/bulk.h"
 #include "transfer/import.h"
 
@@ -43,25 +41,6 @@ const struct parameter import_parameters[] = {
     {0},
 };
 
-static bool may_have_timestamps(const struct exchange *x) {
-  const struct slice schema = replica_newest_schema(x->replica, x->collection).body;
-  return stored_schema_is_table(schema) &&
-         memmem(schema.at, schema.n, "x-timestamp", strlen("x-timestamp")) != NULL;
-}
-
-/* A leader of this release runs the import itself. */
-static bool check_leader(const struct exchange *x) {
-  if (x->view->role == CORACLE_RAFT_LEADER || cluster_find_older_node(x->view) == NULL) return true;
-  if (parameter_is_given(x, "by") || parameter_is_given(x, "timestamps"))
-    return require_current_nodes(
-        x, "does not know the import's parameters by and timestamps. Upgrade that node");
-  return !parameter_equals(x, "existing", "replace") || !may_have_timestamps(x) ||
-         require_current_nodes(x,
-                               "would set the timestamp of a replaced document back to the file's. Upgrade "
-                               "that node, or import with existing=merge");
-}
-
 bool import_validate_request(struct exchange *x) {
-  if (content_type_is_one_of(x->request, API_CSV_TYPE) && !csv_import_validate_request(x)) return false;
-  return check_leader(x);
+  return !content_type_is_one_of(x->request, API_CSV_TYPE) || csv_import_validate_request(x);
 }

@@ -617,13 +617,6 @@ const struct parameter restore_parameters[] = {
     {0},
 };
 
-bool restore_validate(struct exchange *x) {
-  /* A leader of this release runs the restore itself. */
-  return x->view->role == CORACLE_RAFT_LEADER ||
-         require_current_nodes(x, "would restore removed tokens, and children without their parents. Upgrade "
-                                  "that node, or let an upgraded one lead with 'coracle lead'");
-}
-
 enum api_action backup_post(struct exchange *x) {
   static const struct job_type type = {step, result, release};
   const bool keeps = parameter_equals(x, "existing", "keep");

@@ -135,8 +135,7 @@ static bool propose_inspected_schema(const struct inspection *inspection, struct
 static bool declare_schema(struct restored_settings *s, struct exchange *x, struct job *job, bool replaces,
                            size_t *budget, struct error *error) {
   const struct waiting_setting *first = queue_at(&s->waiting, 0);
-  const struct slice collection = slice_of_bytes(&first->collection),
-                     text = schema_for_cluster(x, slice_of_bytes(&first->text));
+  const struct slice collection = slice_of_bytes(&first->collection), text = slice_of_bytes(&first->text);
   /* Every step asks again, since another client may declare a schema between two steps. */
   const bool is_unchanged = schema_is_declared(x, collection, text);
   if (is_unchanged || (!replaces && replica_newest_schema(x->replica, collection).revision != 0)) {

@@ -7,15 +7,6 @@
 #include <assert.h>
 #include <inttypes.h>
 
-bool keyed_change_read_key(struct exchange *x) {
-  /* A leader of the last release gives the same code, so a client needs only one rule for both. */
-  if (x->view->protocol < PROTOCOL_KEYED_CHANGES)
-    return idempotency_require_no_key(
-        x, "Nothing was changed: a bulk change or an import takes an Idempotency-Key only once the cluster's "
-           "upgrade is finished. Run 'coracle upgrade --finish', or leave the key out.");
-  return idempotency_read_key_with_query(x);
-}
-
 void keyed_change_close(struct keyed_change *k) {
   bytes_close(&k->progress);
 }

@@ -1,7 +1,7 @@
 /* The idempotency key of a bulk change or an import. store/progress.h has the store's half.
  *
- * 1. The endpoint calls keyed_change_read_key(), and its job later keyed_change_look_up(). If an earlier
- *    attempt has begun, the job continues from that attempt's place, or replays its summary.
+ * 1. The endpoint calls idempotency_read_key_with_query(), and its job later keyed_change_look_up(). If an
+ *    earlier attempt has begun, the job continues from that attempt's place, or replays its summary.
  * 2. Each entry gets its progress from keyed_change_add_progress(), and each result goes to
  *    keyed_change_note_result().
  * 3. If no batch has ended the change, keyed_change_propose_end() does, before the response. So a late copy
@@ -35,8 +35,6 @@ struct keyed_change {
   struct bytes progress; /* of the entry that is being proposed; owned */
 };
 
-/* Hashes the request, if it has a key. Returns false after an error response. */
-bool keyed_change_read_key(struct exchange *);
 void keyed_change_close(struct keyed_change *);
 
 /* ---- Earlier attempts ---- */

@@ -70,8 +70,8 @@ const struct survey_node *survey_at(const struct survey *, const char *address);
 struct cluster_number survey_protocol(const struct survey *, const char *id);
 
 enum { SURVEY_VERSION_MAX = 128 };
-/* Writes the version of a node that has answered, as far as it is known: "0.11.0 (commit 1a2b3c4d, protocol
- * 17)". Returns `text`. */
+/* Writes the version of a node that has answered, as far as it is known: "0.12.0 (commit 1a2b3c4d, protocol
+ * 18)". Returns `text`. */
 const char *survey_version(const struct survey *, const struct survey_node *, char text[SURVEY_VERSION_MAX]);
 
 /* ---- Health ---- */

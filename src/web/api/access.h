@@ -28,8 +28,6 @@ bool access_check(const struct exchange *, enum required_right, struct slice col
 struct grant *access_default_grant(const struct api *, const struct api_view *);
 /* Gives a new request the grant that it has until it is authenticated. */
 void access_begin(struct exchange *);
-/* Responds with 503 and the remedy. Call this while api_would_close_cluster() is true. */
-enum api_action access_respond_would_close(const struct exchange *);
 /* Makes the grant the request's own, and releases the previous one. */
 void access_hold(struct exchange *, struct grant *);
 

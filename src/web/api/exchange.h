@@ -45,9 +45,8 @@ enum { API_CURSOR_KEY_BYTES = 32 };
 /* The states of access that get a warning in the log. */
 enum openness {
   OPENNESS_USUAL,
-  OPENNESS_OPEN,        /* other hosts may do everything without a token */
-  OPENNESS_NO_TOKEN,    /* the node is closed because of its address, and the cluster has no token yet */
-  OPENNESS_WOULD_CLOSE, /* see api_would_close_cluster() */
+  OPENNESS_OPEN,     /* other hosts may do everything without a token */
+  OPENNESS_NO_TOKEN, /* the node is closed because of its address, and the cluster has no token yet */
 };
 
 /* The node-wide state of the HTTP API. The fields up to `origins` are copied from struct api_options. */
@@ -115,11 +114,6 @@ static inline void api_refresh_grants(struct api *api, const struct replica *rep
 /* Returns true if other hosts can reach the HTTP port, and have full access without a token. */
 static inline bool api_is_open_without_token(const struct api *api) {
   return !api->loopback && api->grants.anyone->may == RIGHT_MANAGE;
-}
-
-/* Returns true if this node is closed only because it listens beyond loopback. */
-static inline bool api_is_closed_by_address(const struct api *api) {
-  return api->first_token_command != NULL && !grants_store_anyone(&api->grants);
 }
 
 /* How current the store must be for a read, according to the query parameters. */

@@ -316,7 +316,7 @@ void problem_begin_body(struct bytes *out, enum problem problem, const char *det
 
 void response_write_challenges(struct api *api, uint64_t now_ms, bool offers_basic, struct bytes *out) {
   char nonce[NONCE_TEXT_BYTES], challenge[NONCE_TEXT_BYTES + 40];
-  nonce_make(&api->nonces, now_ms | HTTP_NONCE_TAKES_DIGEST, nonce);
+  nonce_make(&api->nonces, now_ms, nonce);
   snprintf(challenge, sizeof challenge, HTTP_PROOF_SCHEME " nonce=\"%s\"", nonce);
   http_response_header(out, "WWW-Authenticate", slice_of("Bearer realm=\"coracle\""));
   http_response_header(out, "WWW-Authenticate", slice_of(challenge));
@@ -333,7 +333,7 @@ void response_begin_problem(const struct response *r, enum problem problem) {
   response_begin(r, status, CACHE_NO_STORE);
   if (status == 503 || status == 429) http_response_header_u64(r->out, "Retry-After", RETRY_AFTER_S);
   /* While this node lacks the access tokens, a 503 invites the CLI to authenticate by cluster secret. */
-  if (problem == PROBLEM_TOKEN_NEEDED || (status == 503 && (r->view->lacks_tokens || r->invites_proof)))
+  if (problem == PROBLEM_TOKEN_NEEDED || (status == 503 && r->view->lacks_tokens))
     response_write_challenges(r->api, r->view->now_ms, r->offers_basic, r->out);
 }
 

@@ -24,7 +24,6 @@ struct response {
   bool http_1_0;            /* the client does not understand chunked encoding */
   bool is_for_follower;     /* a follower has forwarded the request */
   bool stale;               /* the read has ?consistency=stale, so the response reports the data's age */
-  bool invites_proof;       /* a 503 has the challenges of a 401, since credentials would help */
   bool hides_node_details;  /* the client has no access rights, so it gets no Coracle-* headers */
   bool offers_basic;        /* a 401 also offers Basic authentication */
   const char *origin;       /* value of Access-Control-Allow-Origin, or NULL */

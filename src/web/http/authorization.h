@@ -9,9 +9,8 @@
  * hash of the method, the target and the nonce, so it is good for this request alone, and tells nothing of
  * the secret.
  *
- * The proof covers the body too if the command puts NONCE.DIGEST in place of the nonce. The commands of the
- * last release do so only for a marked nonce. A node checks that a nonce is its own, so nobody on the way can
- * remove the mark. A streamed body is not known in advance, and has no digest. */
+ * The proof covers the body too if the command puts NONCE.DIGEST in place of the nonce. A streamed body is
+ * not known in advance, and has no digest. */
 #ifndef CORACLE_HTTP_AUTHORIZATION_H
 #define CORACLE_HTTP_AUTHORIZATION_H
 
@@ -29,9 +28,6 @@ enum {
 #define HTTP_TOKEN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~+/="
 
 #define HTTP_PROOF_SCHEME "Coracle-Secret"
-
-/* The mark is this bit of the nonce's time, which is its second little-endian u64. */
-#define HTTP_NONCE_TAKES_DIGEST (UINT64_C(1) << 56)
 
 enum http_scheme {
   HTTP_SCHEME_NONE,   /* there are no credentials, or some of another scheme */

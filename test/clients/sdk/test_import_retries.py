@@ -2,16 +2,9 @@
 the response of a batch, and another client changes the documents before the retry."""
 
 import json
-import sys
-import threading
 
 import pytest
-from conftest import ROOT, Proxy
 from test_cases import kind, methods_of, stored
-
-sys.path += [str(ROOT / "test/cluster"), str(ROOT / "test/cluster/upgrade")]
-
-from test_old_data import unpack, wait_raised  # noqa: E402
 
 IMPORT = r"POST /v1/collections/[^/]*$"
 
@@ -103,24 +96,6 @@ def test_a_batch_with_a_refused_row_is_sent_once(connect, cluster, proxy, name, 
     error = fail("add_all", [{"sku": "a"}, {"n": 1}], by="sku", existing="merge")
     assert failures_of(error) == [(1, "key_missing")] and len(stored(cluster, name)) == 1
     assert len(proxy.seen) == 2  # The first request only gets the stamp.
-
-
-def test_an_unfinished_upgrade_gets_imports_without_a_key(connect, make_cluster, name):
-    """The node refuses the key before it has read the body, which is larger than the buffers of the sockets."""
-    cluster = make_cluster(1)
-    unpack("log", cluster.nodes[0].data_dir)
-    node = wait_raised(cluster.start())
-    call, _ = methods_of(connect([node], retry_seconds=0), name)
-    call("index", "n", unique=True)
-    assert len(call("add_all", [{"n": -n, "text": "x" * 1_000_000} for n in range(3)], by="n")) == call("count") == 3
-
-    with Proxy(node) as proxy:
-        threading.Thread(target=proxy.serve_forever, args=[0.01], daemon=True).start()
-        _, fail = methods_of(connect([proxy]), name)
-        proxy.once("POST (?!.*summary)", "lose")
-        error = fail("add_all", [{"id": "own"}, {}, {"id": "own", "n": 1}])
-        proxy.shutdown()
-    assert failures_of(error) == [(2, "document_exists")] and call("count") == 5 and not proxy.rules
 
 
 def test_a_full_node_takes_what_needs_no_space(connect, make_cluster, name):

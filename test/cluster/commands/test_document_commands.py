@@ -237,7 +237,7 @@ def breaking_server(text):
             while self.rfile.readline().strip():
                 pass
             if asks_for_version:
-                self.wfile.write(b"HTTP/1.1 204 No Content\r\nCoracle-Protocol: 17\r\nConnection: close\r\n\r\n")
+                self.wfile.write(b"HTTP/1.1 204 No Content\r\nCoracle-Protocol: 18\r\nConnection: close\r\n\r\n")
                 return
             head = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
             self.wfile.write(head + b"%x\r\n%s\r\n" % (len(text.encode()), text.encode()))

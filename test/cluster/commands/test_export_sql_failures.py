@@ -142,7 +142,7 @@ def test_a_lost_node(shared_trio: Cluster, tmp_path: Path) -> None:
     class DyingNode(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             if self.path == "/v1/cluster":  # the command asks for the version first
-                self.wfile.write(b"HTTP/1.1 204 No Content\r\nCoracle-Protocol: 17\r\nConnection: close\r\n\r\n")
+                self.wfile.write(b"HTTP/1.1 204 No Content\r\nCoracle-Protocol: 18\r\nConnection: close\r\n\r\n")
                 return
             attempts.append(self.path)
             half = backup_with(9, "lost")[:300].encode()

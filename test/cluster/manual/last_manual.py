@@ -24,31 +24,16 @@ class Break(NamedTuple):
     step: str  # a sentence of CHANGELOG.md, from above the last release's section
 
 
-BREAKS = [
-    Break(
-        "reference/cluster-api", '{"coracle_backup":1,', '{"coracle_backup":11,',
-        "Backups have format 10, or 11 once the upgrade is finished, so a script that reads `coracle_backup` must "
-        "accept both numbers.",
-    ),
-    Break(
-        "terminal", '"undo":"coracle undo --change …"', '"undo":"coracle undo …"',
-        "The field `undo` in the JSON of `drop`, `delete` and `patch` has the form `coracle undo NUMBER`, so run it as "
-        "it is instead of parsing it.",
-    ),
-    Break(
-        "reference/schemas", '"$goods/schema/current?dry_run=true"',
-        '"$goods/schema/current?dry_run=true&strict=false"',
-        "Add `table=true` or `strict=true`, or `strict=false` for the old meaning.",
-    ),
-]  # fmt: skip
+BREAKS: list[Break] = []
 
 ROOT = Path(__file__).resolve().parents[3]
 PYTEST = [sys.executable, "-B", "-m", "pytest", "-q", "-rfEs"]
 RUNS = {
     "pages": [*PYTEST, "test/cluster/manual/test_manual_examples.py::test_page"],
     "quickstart": [*PYTEST, "test/cluster/manual/test_quickstart.py::test_quickstart"],
+    "readme": [*PYTEST, "test/cluster/manual/test_readme_steps.py::test_the_readme"],
     "example_client": [*PYTEST, "test/cluster/manual/test_example_client.py"],
-    "programs": ["node", "--test", "test/clients/javascript/docs_client.test.js"],
+    "programs": ["node", "--test", "test/clients/javascript/docs_client.test.js"],  # JavaScript and Python
     "recipes": ["node", "--test", "test/clients/javascript/recipes.test.js"],
     "help_desk": ["node", "--test", "test/clients/javascript/help_desk.test.js"],
 }

@@ -1,6 +1,6 @@
-"""Goal: after an upgrade, a program's bulk delete takes no document that its filter does not plainly mean. Method:
-both releases get the same random documents and deletes. Each document that only this build takes must match by the
-model of the rules, and not by accident. The output counts the rules that explain such documents.
+"""Goal: after an upgrade, a program's bulk delete takes the same documents as before, or is refused. Method: both
+releases get the same random documents and deletes. If only this build accepts a delete, each document that it takes
+must match by the model of the rules.
 
     CORACLE_FILTERS=20000    deletes (600)"""
 
@@ -9,14 +9,20 @@ import os
 import random
 from collections import Counter
 
-from filter_model import (Any, RANGES, as_query, conditions_of, draw_documents, draw_filter, instant_of, is_ambiguous,
-                          matches, text_of, values_at)
+from filter_model import as_query, draw_documents, draw_filter, matches
 from last_release import of_old_nodes
 from lines import NDJSON
 
 FILTERS = int(os.environ.get("CORACLE_FILTERS", "600"))
 SEED = os.environ.get("CORACLE_TORTURE_SEED") or "1"
 ITEMS = "/v1/collections/items"
+# By whether the last release and this build have accepted the delete.
+OUTCOMES = {
+    (True, True): "accepted by both",
+    (True, False): "refused only now",
+    (False, True): "accepted only now",
+    (False, False): "refused by both",
+}
 
 
 def taken_by(node, query, documents):
@@ -28,27 +34,7 @@ def taken_by(node, query, documents):
     return {str(document["id"]) for document in documents} - left, status == 200
 
 
-def rules_that_apply(filter, document):
-    """Yields the changelog's rules that can give a condition another result for this document."""
-    for c, _ in conditions_of(filter):
-        values = values_at(document, c.field.split("."))
-        if c.field.startswith("m") and isinstance(document.get("m"), list):
-            yield "a name looks into an array"
-        if isinstance(c, Any):
-            yield from (rule for value in values if isinstance(value, list) for element in value
-                        for rule in rules_that_apply(c.filter, element if isinstance(element, dict) else {}))
-            continue
-        if None in c.values and not values:
-            yield "null is missing"
-        if c.field == "id" and c.operator not in RANGES:
-            yield "17 and \"17\" are one id"
-        if c.operator in ("startsWith", "endsWith", "eqCaseless") and not c.values[0].isascii():
-            yield "case in every alphabet"
-        if c.operator in RANGES and instant_of(text_of(c.values[0])) is not None:
-            yield "times compare by instants"
-
-
-def test_only_this_build_takes_what_the_filter_plainly_means(make_cluster, measured):
+def test_a_delete_keeps_its_result_or_is_refused(make_cluster, measured):
     old = of_old_nodes(make_cluster(1, ["--storage=memory"])).start().wait_leader()
     new = make_cluster(1, ["--storage=memory"]).start().wait_leader()
     seen = Counter()
@@ -59,15 +45,13 @@ def test_only_this_build_takes_what_the_filter_plainly_means(make_cluster, measu
             node.request("DELETE", ITEMS)
         by_old, old_succeeded = taken_by(old, as_query(filter), documents)
         by_new, new_succeeded = taken_by(new, as_query(filter), documents)
-        seen["deletes"] += 1
-        seen["refused only now"] += old_succeeded and not new_succeeded
-        seen["documents that only the last release took"] += len(by_old - by_new)
-        assert new_succeeded or not by_new, filter
+        seen[OUTCOMES[old_succeeded, new_succeeded]] += 1
 
-        for document in (each for each in documents if str(each["id"]) in by_new - by_old):
-            assert matches(filter, document) and not is_ambiguous(filter, document), (filter, document)
-            rule = next(rules_that_apply(filter, document), None) if old_succeeded else "the last release stopped"
-            assert rule, (filter, document)
-            seen[rule] += 1
+        if not new_succeeded:
+            assert not by_new, filter
+        elif old_succeeded:
+            assert by_new == by_old, filter
+        else:
+            assert by_new == {str(document["id"]) for document in documents if matches(filter, document)}, filter
     measured(f"bulk deletes beside the last release, seed {SEED}: {dict(sorted(seen.items()))}")
-    assert seen["refused only now"] > 0 and seen["times compare by instants"] > 0
+    assert seen["accepted by both"] > 0 and seen["refused by both"] > 0

@@ -11,12 +11,14 @@ from documents import Writer, documents, wait_same
 from last_release import FORWARD, NEW_PROTOCOL, OLD_BINARY, OLD_PROTOCOL, WITH_NEW_PROTOCOL, compare_states
 from last_release import finish_upgrade, restart_as, start_old_cluster, token_names, wait_protocol
 from old_data.make import POSITIONS, TEN_YEARS_S, TOKEN, declare_features, fill, use_bulk_commands, use_every_feature
+from old_data.make import use_protocol_17
 from process import BINARY
 from recovery.test_history_command import changes
 from recovery.test_undo import undo
 from recovery.test_undo_number import catch_up
 from related import Database, command
 from test_old_data import check_crew, check_declarations, check_keys, check_repaired, check_searches, undo_mistakes
+from test_old_data import check_formats, check_unique_kinds, undo_mistakes_with_notes
 
 # The writer alone reaches no snapshot while a node restarts, which would leave a gap in that node's history.
 OPTIONS = [*FORWARD, "--compact-bytes=4000000"]
@@ -65,7 +67,7 @@ class Upgrade:
     def __init__(self, cluster):
         self.cluster = cluster
         self.leader = start_old_cluster(cluster)
-        self.keyed, self.parts, self.bulk = [], [], []
+        self.keyed, self.parts, self.bulk, self.summed = [], [], [], []
         self.writer = Writer(cluster.nodes)
         self.writer.pause_s = PACE_S
 
@@ -74,6 +76,7 @@ class Upgrade:
         self.keyed += fill(self.leader, part)
         declare_features(self.leader, "repaired", part)
         self.bulk.append(use_bulk_commands(self.leader, part))
+        self.summed.append(use_protocol_17(self.leader, part, self.keyed))
         self.parts.append(use_every_feature(self.leader, part, self.keyed))
 
     def change_each_node(self, change):
@@ -142,11 +145,14 @@ def test_all_features_go_up_and_back_and_up(make_cluster, monkeypatch):
     upgrade.use_all_features("second")
     first, second = upgrade.bulk
 
-    # The old release enforces all that today's program has declared, and undoes one of its mistakes.
+    # The old release enforces all that today's program has declared, and undoes some of its mistakes.
     upgrade.restart_all_as(OLD_BINARY)
     monkeypatch.setattr(process, "BINARY", OLD_BINARY)
     check_repaired(upgrade.leader)
-    assert undo(upgrade.witness(), *second["delete"]) == {"restore": POSITIONS, "written": POSITIONS}
+    check_formats(upgrade.leader)
+    witness = upgrade.witness()
+    assert undo(witness, *second["delete"]) == {"restore": POSITIONS, "written": POSITIONS}
+    undo_mistakes_with_notes(witness, upgrade.summed[1])
     monkeypatch.setattr(process, "BINARY", BINARY)
 
     def upgrade_and_finish_after_the_last(node):
@@ -162,11 +168,13 @@ def test_all_features_go_up_and_back_and_up(make_cluster, monkeypatch):
     wait_protocol(cluster.nodes, NEW_PROTOCOL)
     check_declarations(upgrade.leader, upgrade.parts)
     check_repaired(upgrade.leader)
+    check_unique_kinds(upgrade.leader)
 
     # Today's program undoes the other mistakes of both releases.
     witness = upgrade.witness()
     cluster.make_leader(witness)
     undo_mistakes(witness, upgrade.parts)
+    undo_mistakes_with_notes(witness, upgrade.summed[0])
     assert undo(witness, *first["delete"]) == {"restore": POSITIONS, "written": POSITIONS}
     for noted in upgrade.bulk:
         undo(witness, *noted["drop"])

@@ -15,15 +15,16 @@ from lines import export_lines
 from node import Node
 from old_data import progress
 from old_data.make import ARTICLES, BINS, MANAGER, ON_DELETE, SCHEMA, SHIP_SCHEMA, STRICT_SCHEMA, TABLE_SCHEMA, TOKEN
-from old_data.make import CREW, CREW_MISTAKES, CREW_SCHEMA, POSITIONS, UNIQUE_KINDS, WITH_EVERY_FEATURE
+from old_data.make import CREW, CREW_MISTAKES, CREW_SCHEMA, OWNER, POSITIONS, TAKEN, UNIQUE_KINDS, WITH_EVERY_FEATURE
 from old_data.make import add_standby, documents_of, matches, send
 from process import BINARY, run
 from recovery.test_undo import undo
 from related import Database
-from releases import protocol_of
+from releases import LAST_RELEASE, protocol_of
 
 FOLDER = Path(__file__).parent / "old_data"
-RAISED_PROTOCOL = 16  # a leader raises an older cluster to this version by itself, and no further
+RAISED_PROTOCOL = LAST_RELEASE.protocol  # a leader raises an older cluster to this by itself, and no further
+CUT = "2026-03-01T09:00:00.123Z"  # TAKEN without its microseconds
 
 
 def noted_of(name):
@@ -115,8 +116,10 @@ def check_unique_index(node):
     for name in ("ada", "grace"):
         refused = node.put("other", json.dumps({"mail": f"{name.upper()}@example.org"}), "users")
         assert (refused.code, refused.json()["other_id"]) == ("not_unique", name)
-    # A node of the last release has no other folding, and names none.
-    assert node.get("/v1/collections/users/indexes/mail").json().get("folding", "ascii") == "ascii"
+
+
+def folding_of_mail(node):
+    return node.get("/v1/collections/users/indexes/mail").json()["folding"]
 
 
 def test_a_directory_with_a_history(make_cluster):
@@ -128,6 +131,7 @@ def test_a_directory_with_a_history(make_cluster):
     assert documents(node) == expected
     check_keys(node, then["keyed"])
     check_unique_index(node)
+    assert folding_of_mail(node) == "ascii"
 
     listed = run(node.folder, "history", "--data-dir", node.data_dir, "--output=json", "dropped-first", status=0)
     *_, drop = json.loads(listed.stdout)["changes"]
@@ -215,11 +219,12 @@ def test_a_directory_with_searches_and_origins(make_cluster, name):
     assert documents(node) == expected
     check_keys(node, then["keyed"])
     check_declarations(node, then["parts"])
+    assert folding_of_mail(node) == ("unicode" if name == "sums" else "ascii")
     undo_mistakes(node, then["parts"])
     assert node.view()["protocol_version"] == RAISED_PROTOCOL
 
 
-@pytest.mark.parametrize("name", ["undos", "repaired", "upserts"])
+@pytest.mark.parametrize("name", ["undos", "repaired", "upserts", "sums"])
 def test_a_directory_with_undos(make_cluster, name):
     """Goal: the mistakes that the release has undone count as undone, and its undo can be undone."""
     cluster = make_cluster(1, ["--history", "3650d"])
@@ -414,6 +419,53 @@ def test_a_directory_with_each_kind_of_unique_index(make_cluster):
     check_unique_kinds(node)
 
 
+def check_formats(node):
+    db = Database(node)
+    for part in ("first", "second"):
+        assert db.get(f"photos-{part}?taken:eq={TAKEN}") == [{"id": "a", "owner": OWNER, "taken": TAKEN}]
+        assert db.get(f"photos-{part}?taken:eq={CUT}") == []
+        assert db.send("PUT", f"photos-{part}/b", {"owner": OWNER.upper()}).code == "schema_violated"
+
+
+def check_sums(node):
+    check_all_schemas(node)
+    check_unique_kinds(node)
+    check_formats(node)
+
+
+def check_bulk_replays(node, keyed, noted):
+    """Checks that the bulk changes of use_protocol_17() are replayed with their bodies, and change nothing."""
+    writes = {each["key"]: each["write"] for each in keyed}
+    assert {key: send(node, writes[key], key).json() for key in noted["replays"]} == noted["replays"]
+    assert Database(node).get(f"fees-{noted['part']}") == [{"id": 1, "fee": 11}, {"id": 2, "fee": 12}]
+
+
+def undo_mistakes_with_notes(node, noted):
+    """An increment is subtracted, but only once. A value that a later patch has confirmed stays."""
+    for revision in noted["mistakes"].values():
+        undo(node, revision, status=None)
+    coins = {purse["id"]: purse["coins"] for purse in Database(node).get(f"purses-{noted['part']}")}
+    assert coins == {"incremented": 107, "confirmed": 0, "undone": 107}
+
+
+@pytest.mark.parametrize("is_finished", [False, True], ids=["unfinished", "finished"])
+def test_a_directory_with_keyed_changes_and_notes(make_cluster, is_finished):
+    """Goal: all that protocol version 17 has brought acts, from the snapshot, the history and the log."""
+    cluster = make_cluster(1, ["--history", "3650d"])
+    (node,) = cluster.nodes
+    then, _ = unpack("sums", node.data_dir)
+    (snapshot,) = (node.data_dir / "snapshot").glob("0*")
+    assert b"CRCI" + (12).to_bytes(4, "little") in snapshot.read_bytes()
+    wait_raised(cluster.start())
+    if is_finished:
+        run(node.folder, "upgrade", "--finish", "--node", node.address, status=0)
+    check_sums(node)
+
+    for noted in then["summed"]:
+        check_bulk_replays(node, then["keyed"], noted)
+        undo_mistakes_with_notes(node, noted)
+
+
 BACKUP_CHECKS = {
     **{name: partial(check_first_features, name=name) for name in ("log", "indexes", "expiring", "tokens")},
     "history": check_unique_index,
@@ -426,6 +478,7 @@ BACKUP_CHECKS = {
     "repaired": check_repaired,
     "upserts": check_all_schemas,
     "kinds": check_unique_kinds,
+    "sums": check_sums,
 }
 
 

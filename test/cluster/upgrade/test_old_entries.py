@@ -23,7 +23,7 @@ def test_a_forget_erases_the_ids_of_old_claims(node):
         noted = b"a-job-with-a-lon"  # the store has the first 16 bytes of each id
         return [file for file in node.data_dir.rglob("*") if file.is_file() and noted in file.read_bytes()]
 
-    wait_until("the cluster has risen", lambda: node.view()["protocol_version"] >= 16)
+    wait_until("the cluster has risen", lambda: node.view()["protocol_version"] >= 17)
     assert Database(node).delete("jobs").status == 204
     assert files_with_an_id()
     forget(node, "--yes")

@@ -4,19 +4,18 @@ import json
 import tarfile
 
 import pytest
-from old_data.formats import HERE, OWNER, PARTS, PHOTOS, REFUSED_NOW, TAKEN
+from old_data.formats import HERE, PARTS, REFUSED_NOW
+from old_data.make import OWNER, PHOTOS, TAKEN
 from recovery.test_undo import undo
 from related import Database, command
-from test_old_data import wait_raised
-
-CUT = "2026-03-01T09:00:00.123Z"
+from test_old_data import CUT, check_formats, wait_raised
 
 
 def start_stored(make_cluster, name):
     cluster = make_cluster(1, ["--history", "3650d"])
     with tarfile.open(HERE / f"{name}.tar.xz") as archive:
         archive.extractall(cluster.nodes[0].data_dir)
-    return wait_raised(cluster.start()) if name == "notes" else cluster.start().wait_formed()[0]
+    return wait_raised(cluster.start())
 
 
 def check_notes(node):
@@ -29,14 +28,6 @@ def check_notes(node):
                                ("posts", {"tags": ["a", "b"]})]:
             assert db.get(f"{name}-{part}/schema/current") == REFUSED_NOW[name][1]
             assert db.send("PUT", f"{name}-{part}/a", document).json() == {"id": "a"} | document
-
-
-def check_formats(node):
-    db = Database(node)
-    for part in PARTS:
-        assert db.get(f"photos-{part}?taken:eq={TAKEN}") == [{"id": "a", "owner": OWNER, "taken": TAKEN}]
-        assert db.get(f"photos-{part}?taken:eq={CUT}") == []
-        assert db.send("PUT", f"photos-{part}/b", {"owner": OWNER.upper()}).code == "schema_violated"
 
 
 def repeat_declarations(node):
@@ -83,15 +74,11 @@ def test_an_existing_table_gets_the_mark_only_on_request(make_cluster):
     wider = {"properties": PHOTOS["properties"] | {"title": {}}}
     only_uuid = {"properties": {"owner": PHOTOS["properties"]["owner"]}}
 
-    # Until the upgrade is finished, no table can have it.
-    assert db.send("PUT", f"{path}?formats=true", PHOTOS).code == "cluster_too_old"
-    assert db.send("PUT", "new/schema/current?table=true", PHOTOS).code == "cluster_too_old"
-    report = db.send("PUT", "owners/schema/current?table=true", only_uuid).json()
+    db.put("owners/schema/current?table=true&formats=false", only_uuid)
+    report = db.send("PUT", "owners/schema/current", only_uuid | {"title": "Owners"}).json()
     assert report["formats"] is False and "formats=true" in report["warnings"][0]
-    command(node, "upgrade", "--finish")
-    db.put("photos-first/a", {"owner": OWNER.upper(), "taken": TAKEN})
 
-    assert db.send("PUT", "owners/schema/current", only_uuid | {"title": "Owners"}).json()["formats"] is False
+    db.put("photos-first/a", {"owner": OWNER.upper(), "taken": TAKEN})
     assert "formats=true" in db.send("PUT", path, wider).json()["detail"]
     db.put(f"{path}?formats=false", wider)
     refused = db.send("PUT", f"{path}?formats=true&existing=keep", wider).json()
@@ -101,16 +88,3 @@ def test_an_existing_table_gets_the_mark_only_on_request(make_cluster):
     command(node, "schema", "photos-first", "--set", "-", "--table", "--formats", "--fill", input=json.dumps(wider))
     assert db.get("photos-first/a")["taken"] == "2026-03-01T09:00:00.123000Z"
     assert db.send("PUT", "photos-first/b", {"owner": ""}).code == "schema_violated"
-
-
-def test_an_unfinished_cluster_restores_only_the_tables_that_do_not_need_their_mark(make_cluster):
-    new, _ = make_cluster(1).start().wait_formed()
-    Database(new).put("boats/schema/current?table=true", {"properties": {"oars": {"default": 2}}})
-    node = start_stored(make_cluster, "notes")
-    command(node, "restore", "-", "--existing=keep", input=command(new, "backup", "-").stdout)
-    assert Database(node).send("PUT", "boats/a", {}).json() == {"id": "a", "oars": 2}
-
-    Database(new).put("pictures/schema/current?table=true", PHOTOS)
-    refused = command(node, "restore", "-", "--existing=keep", input=command(new, "backup", "-").stdout, status=1)
-    assert "upgrade --finish" in refused.stderr and Database(node).get("pictures/schema/current") is None
-    assert node.view()["protocol_version"] == 16

@@ -36,18 +36,13 @@ def node(make_cluster):
     return leader
 
 
-def test_the_new_kinds_need_a_finished_upgrade(make_cluster):
+def test_an_index_of_an_older_release_keeps_its_kind(make_cluster):
     cluster = make_cluster(1)
-    unpack("log", cluster.nodes[0].data_dir)
+    unpack("history", cluster.nodes[0].data_dir)
     leader = wait_raised(cluster.start())
-    assert declare(leader, "old").status == 201 and kind_of(leader, "old") == OLD
-    for query in ("unique=unicode", "unique=true&arrays=refuse"):
-        assert declare(leader, "new", query).code == "cluster_too_old"
-    assert backup_of(leader) == (10, {"old": ("caseless", None)})
-
-    command(leader, "upgrade", "--finish")
-    assert [declare(leader, name).status for name in ("old", "new")] == [200, 201]
-    assert backup_of(leader) == (11, {"old": OLD, "new": NEW})
+    assert Database(leader).send("PUT", "users/indexes/mail?unique=caseless").status == 200
+    assert declare(leader, "new").status == 201
+    assert backup_of(leader) == (11, {"users": ("ascii", None), "new": NEW})
 
 
 def test_the_repeat_of_a_declaration_keeps_the_kind_and_a_change_is_checked(node):

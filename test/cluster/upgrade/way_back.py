@@ -6,7 +6,7 @@ import pytest
 from client import wait_until
 from documents import documents, wait_same
 from last_release import OLD_BINARY, restart_as, start_old_cluster, token_names
-from old_data.make import declare_features, use_every_feature
+from old_data.make import declare_features, use_every_feature, use_protocol_17
 from process import BINARY, run
 from recovery.test_forget import erase_address, forget, grep, write_address
 from recovery.test_undo_cost import OPTIONS as COMPACTS_OFTEN
@@ -14,7 +14,7 @@ from recovery.test_undo_cost import add_segments, kept
 from related import command
 from storage.test_lost_entries import lose_paid_order
 from storage.test_scrub import SCRUBS, flip, newest, take_snapshot, wait_repaired, zero
-from test_old_data import check_declarations, check_relations, check_strict_schemas, check_tables
+from test_old_data import check_declarations, check_sums
 
 
 @pytest.fixture
@@ -116,15 +116,14 @@ def test_a_backup(cluster, make_cluster, monkeypatch, tmp_path):
     parts = []
     for part in ("first", "second"):
         declare_features(node, "repaired", part)
+        use_protocol_17(node, part, [])
         parts.append(use_every_feature(node, part, []))
     command(node, "backup", "--tokens", tmp_path / "backup")
 
     restored = start_old_cluster(make_cluster(1))
     monkeypatch.setattr(process, "BINARY", OLD_BINARY)  # for the command
-    command(restored, "restore", tmp_path / "backup", "--existing=replace")
+    command(restored, "restore", tmp_path / "backup", "--existing=replace", "--tokens")
     saved, found = ({key: body for key, (body, _) in documents(each).items()} for each in (node, restored))
     assert found == saved and token_names(restored) == token_names(node)
     check_declarations(restored, parts)
-    check_strict_schemas(restored)
-    check_tables(restored)
-    check_relations(restored)
+    check_sums(restored)

@@ -164,28 +164,25 @@ TEST(an_open_part_of_a_request_keeps_what_is_stored) {
   enum { REFUSES = UNIQUE_REFUSES_ARRAYS };
   static const struct {
     const char *name, *unique, *arrays;
-    unsigned stored, protocol, expected;
+    unsigned stored, expected;
   } rows[] = {
-      {"v", "caseless", NULL, UNIQUE_NONE, 17, UNIQUE_UNICODE},
-      {"v", "caseless", NULL, UNIQUE_NONE, 16, UNIQUE_ASCII},
-      {"v", "caseless", NULL, UNIQUE_ASCII, 17, UNIQUE_ASCII},
-      {"v", "caseless", NULL, UNIQUE_EXACT, 17, UNIQUE_UNICODE},
-      {"v", "unicode", NULL, UNIQUE_ASCII, 17, UNIQUE_UNICODE},
-      {"v.*,w.0", "true", "refuse", UNIQUE_NONE, 17, UNIQUE_EXACT},
-      {"v.w", "true", NULL, UNIQUE_NONE, 17, UNIQUE_EXACT | REFUSES},
-      {"v.w", "true", NULL, UNIQUE_NONE, 16, UNIQUE_EXACT},
-      {"v.w", "ascii", NULL, UNIQUE_EXACT, 17, UNIQUE_ASCII},
-      {"v.w", "caseless", NULL, UNIQUE_ASCII | REFUSES, 17, UNIQUE_ASCII | REFUSES},
-      {"v.w", "true", "skip", UNIQUE_EXACT | REFUSES, 17, UNIQUE_EXACT},
-      {"x,v.w", "true", "refuse", UNIQUE_EXACT, 17, UNIQUE_EXACT | REFUSES},
+      {"v", "caseless", NULL, UNIQUE_NONE, UNIQUE_UNICODE},
+      {"v", "caseless", NULL, UNIQUE_ASCII, UNIQUE_ASCII},
+      {"v", "caseless", NULL, UNIQUE_EXACT, UNIQUE_UNICODE},
+      {"v", "unicode", NULL, UNIQUE_ASCII, UNIQUE_UNICODE},
+      {"v.*,w.0", "true", "refuse", UNIQUE_NONE, UNIQUE_EXACT},
+      {"v.w", "true", NULL, UNIQUE_NONE, UNIQUE_EXACT | REFUSES},
+      {"v.w", "ascii", NULL, UNIQUE_EXACT, UNIQUE_ASCII},
+      {"v.w", "caseless", NULL, UNIQUE_ASCII | REFUSES, UNIQUE_ASCII | REFUSES},
+      {"v.w", "true", "skip", UNIQUE_EXACT | REFUSES, UNIQUE_EXACT},
+      {"x,v.w", "true", "refuse", UNIQUE_EXACT, UNIQUE_EXACT | REFUSES},
   };
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
     struct unique_request request;
     assert_true(unique_request_read(&request, slice_of(rows[i].unique)));
     assert_true(rows[i].arrays == NULL || unique_request_read_arrays(&request, slice_of(rows[i].arrays)));
-    assert_int_equal(
-        unique_request_resolve(request, slice_of(rows[i].name), rows[i].stored, rows[i].protocol),
-        rows[i].expected);
+    assert_int_equal(unique_request_resolve(request, slice_of(rows[i].name), rows[i].stored),
+                     rows[i].expected);
   }
 }
 

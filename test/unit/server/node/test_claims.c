@@ -187,8 +187,7 @@ TEST(waiting_claims_are_evicted_before_proposed_ones) {
   world_free(w);
 }
 
-/* A node of the last release could not read such an entry. */
-TEST(a_delete_logs_its_document_only_once_all_nodes_are_upgraded) {
+TEST(a_delete_is_replayed_with_its_document_also_beside_the_last_release) {
   for (unsigned has_older = 0; has_older < 2; has_older++) {
     struct world *w = world_new_formed(&(struct world_options){
         .seed = 1, .nodes = 3, .durable = true, .peers = true, .older = has_older << 2});
@@ -203,8 +202,7 @@ TEST(a_delete_logs_its_document_only_once_all_nodes_are_upgraded) {
     }
     const char *first = (const char *)client_answer(&client, 0)->body.data;
     assert_non_null(strstr(first, "\"documents\""));
-    assert_string_equal((const char *)client_answer(&client, 1)->body.data,
-                        has_older ? "{\"changed\":1}" : first);
+    assert_string_equal((const char *)client_answer(&client, 1)->body.data, first);
     client_close(&client);
     world_free(w);
   }

@@ -161,11 +161,3 @@ TEST(the_limit_is_an_eighth_of_the_smallest_voters_memory) {
   assert_int_equal(room_n + 1, 64 * MIB / 8 * UNPACED_KEYS / KEYS_MAX / STORE_KEY_MEMORY_BYTES);
   world_free(w);
 }
-
-TEST(a_cluster_with_the_last_release_forgets_nothing_and_does_not_wait) {
-  struct world *w = form((struct world_options){.nodes = 3, .older = 1U << 2});
-  for (int key = 0; key < 2 * KEYS_MAX; key++) assert_int_equal(post(w, key), STORED);
-  world_run(w, 2 * MINUTE_MS);
-  assert_int_equal(count_keys(w), 2 * KEYS_MAX);
-  world_free(w);
-}

@@ -1,11 +1,10 @@
-/* Goal: a leader logs the notes for an undo only once all nodes can read them. A node of the last release
- * would exit on such an entry. */
+/* Goal: a leader logs the notes for an undo, also before an upgrade is finished. */
 #include "node_talk.h"
 
 #include "node/internal.h"
 #include "unit.h"
 
-TEST(a_cluster_with_the_last_release_logs_no_notes) {
+TEST(a_patch_of_an_undo_is_logged_with_its_notes) {
   for (unsigned has_older = 0; has_older < 2; has_older++) {
     struct world *w = world_new_formed(&(struct world_options){
         .seed = 1, .nodes = 3, .durable = true, .peers = true, .older = has_older << 2});
@@ -23,8 +22,8 @@ TEST(a_cluster_with_the_last_release_logs_no_notes) {
     assert_int_equal(
         command_decode(entry->data, entry->bytes, &logged, &(struct command_once){0}, &(bool){false}), 0);
     assert_int_equal(logged.origin.kind, ORIGIN_UNDO);
-    assert_int_equal(logged.notes.n > 0, !has_older);
-    assert_int_equal(logged.origin.undone.until, has_older ? 0 : 4);
+    assert_true(logged.notes.n > 0);
+    assert_int_equal(logged.origin.undone.until, 4);
     client_close(&client);
     world_free(w);
   }

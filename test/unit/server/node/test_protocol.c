@@ -71,8 +71,8 @@ TEST(an_older_first_voter_keeps_the_way_back_until_the_upgrade_is_finished) {
     assert_answer(w, 0, "PUT", LOCK, "{}", 201, NULL);
     world_run(w, 1000);
     assert_int_equal(logged_protocol(w, 0), PROTOCOL_OLDEST_PEER);
-    for (int i = 0; i < 2; i++) assert_answer(w, 0, "POST", UPGRADE, NULL, 200, "{\"protocol_version\":17}");
-    WORLD_UNTIL(w, world_has_logged(w, 2, "protocol version was raised to 17"), 1000);
+    for (int i = 0; i < 2; i++) assert_answer(w, 0, "POST", UPGRADE, NULL, 200, "{\"protocol_version\":18}");
+    WORLD_UNTIL(w, world_has_logged(w, 2, "protocol version was raised to 18"), 1000);
     world_free(w);
   }
 }
@@ -83,7 +83,7 @@ TEST(a_cluster_of_one_may_join_another) {
   world_start_all(w);
   world_run(w, 5000);
   assert_int_equal(world_leader(w), 0);
-  assert_answer(w, 0, "GET", "/v1/cluster", NULL, 200, "\"protocol_version\":17,\"members\"");
+  assert_answer(w, 0, "GET", "/v1/cluster", NULL, 200, "\"protocol_version\":18,\"members\"");
   assert_false(replica_is_established(node_replica(world_node(w, 0))));
   world_free(w);
 }

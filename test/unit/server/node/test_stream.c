@@ -377,13 +377,13 @@ TEST(the_leader_asks_with_the_followers_token) {
                       "GET /v1/replication HTTP/1.1\r\nHost: 127.0.0.1:16001\r\nConnection: Upgrade\r\n"
                       "Upgrade: coracle-replication/1\r\nAuthorization: Bearer "
                       "b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1\r\n"
-                      "Coracle-Level: 17\r\n\r\n");
+                      "Coracle-Level: 18\r\n\r\n");
   wire->received.n = 0;
   world_run(b.world, 50);
   assert_int_equal(wire->received.n, 0); /* no frame before 101 */
   wire_send_text(b.world, wire,
                  "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\n"
-                 "Upgrade: coracle-replication/1\r\nCoracle-Level: 17\r\n\r\n");
+                 "Upgrade: coracle-replication/1\r\nCoracle-Level: 18\r\n\r\n");
   world_run(b.world, 50);
   assert_int_equal(wire->received.n,
                    SEAL_RANDOM_BYTES); /* and nothing else before the other has the secret */

@@ -78,7 +78,7 @@ TEST(cluster_shows_the_members) {
   assert_body_without_health(
       &c, "{\"cluster_id\":\"ab000000000000000000000000000001\",\"term\":7,"
           "\"leader\":{\"id\":\"000000000000000a\",\"name\":\"a\",\"http\":\"http://127.0.0.1:8001\"},"
-          "\"commit\":17,\"applied\":16,\"self\":\"000000000000000a\",\"size\":3,\"protocol_version\":17,"
+          "\"commit\":17,\"applied\":16,\"self\":\"000000000000000a\",\"size\":3,\"protocol_version\":18,"
           "\"members\":["
           "{\"id\":\"000000000000000a\",\"name\":\"a\",\"http\":\"http://127.0.0.1:8001\",\"role\":\"voter\","
           "\"match\":17,\"last_contact_ms\":null,\"up\":null,\"storage\":\"full\","

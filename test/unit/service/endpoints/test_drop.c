@@ -136,7 +136,7 @@ TEST(an_empty_query_drops_nothing) {
   client_close(&c);
 }
 
-/* A leader of the last release would drop the collection, and a client may lose the ? of a redirect. */
+/* A client may lose the ? of a redirect. */
 TEST(a_follower_refuses_an_empty_query_itself) {
   for (int redirects = 0; redirects <= 1; redirects++) {
     struct client c;

@@ -202,13 +202,3 @@ TEST(a_dry_run_leaves_its_key_unused) {
   expect_retry(&c, "DELETE", ALL, 200, "{\"changed\":10}");
   client_close(&c);
 }
-
-TEST(a_cluster_that_is_not_finished_refuses_the_key) {
-  struct client c;
-  open_with_items(&c, 10);
-  c.view.protocol = PROTOCOL_KEYED_CHANGES - 1;
-  expect_retry(&c, "DELETE", ALL, 400, "upgrade --finish");
-  assert_problem(&c, 400, "invalid_idempotency_key");
-  assert_count(&c, ITEMS, "10");
-  client_close(&c);
-}

@@ -219,15 +219,15 @@ TEST(versions_that_differ) {
   static const struct {
     const char *leaders_view, *commits[3], *notes;
   } cases[] = {
-      {VIEW("1", LEADER, "", SPEAKS("1", "a", "17") "," SPEAKS("2", "b", "16") "," SPEAKS("3", "c", "17")),
+      {VIEW("1", LEADER, "", SPEAKS("1", "a", "18") "," SPEAKS("2", "b", "17") "," SPEAKS("3", "c", "18")),
        {"aaaa", NULL, "aaaa"},
-       "versions differ: a has 1.2 (commit aaaa, protocol 17), b has 1.2 (protocol 16), "
-       "c has 1.2 (commit aaaa, protocol 17); upgrade the older nodes\n"},
-      {VIEW("1", LEADER, "", SPEAKS("1", "a", "17") "," SPEAKS("2", "b", "17") "," SPEAKS("3", "c", "17")),
+       "versions differ: a has 1.2 (commit aaaa, protocol 18), b has 1.2 (protocol 17), "
+       "c has 1.2 (commit aaaa, protocol 18); upgrade the older nodes\n"},
+      {VIEW("1", LEADER, "", SPEAKS("1", "a", "18") "," SPEAKS("2", "b", "18") "," SPEAKS("3", "c", "18")),
        {NULL, "bbbb", "cccc"},
-       "versions differ: a has 1.2 (protocol 17), b has 1.2 (commit bbbb, protocol 17), "
-       "c has 1.2 (commit cccc, protocol 17); upgrade the older nodes\n"},
-      {VIEW("1", LEADER, "", SPEAKS("1", "a", "17") "," SPEAKS("2", "b", "17") "," UP("3", "c")),
+       "versions differ: a has 1.2 (protocol 18), b has 1.2 (commit bbbb, protocol 18), "
+       "c has 1.2 (commit cccc, protocol 18); upgrade the older nodes\n"},
+      {VIEW("1", LEADER, "", SPEAKS("1", "a", "18") "," SPEAKS("2", "b", "18") "," UP("3", "c")),
        {"aaaa", NULL, "aaaa"},
        ""},
   };

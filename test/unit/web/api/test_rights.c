@@ -351,16 +351,6 @@ TEST(the_write_token_gives_no_right) {
 
 /* ---- Proofs ---- */
 
-/* The commands of the last release cover the body only if the nonce's time has the mark. */
-static bool has_mark(const char *nonce) {
-  enum { TIME_AT = 16 };
-  uint8_t time[8];
-  for (size_t i = 0; i < sizeof time; i++)
-    assert_int_equal(sscanf(nonce + TIME_AT + 2 * i, "%2hhx", &time[i]), 1);
-  struct reader r = reader_of(time, sizeof time);
-  return (get_u64(&r) & HTTP_NONCE_TAKES_DIGEST) != 0;
-}
-
 /* Gets a nonce, and writes the headers of a request with a proof. `body` NULL: the proof does not cover it.
  */
 static void prove(struct client *c, const char *method, const char *target, const char *body,
@@ -369,7 +359,6 @@ static void prove(struct client *c, const char *method, const char *target, cons
   uint8_t key[HTTP_PROOF_KEY_BYTES];
   ask(c, "GET", "/v1/tokens", NULL, NULL);
   const int n = snprintf(claim, sizeof claim, "%.64s", strstr((char *)c->answer.data, "nonce=\"") + 7);
-  assert_true(has_mark(claim));
   if (body != NULL) {
     http_proof_digest(slice_of(body), text);
     snprintf(claim + n, sizeof claim - (size_t)n, ".%s", text);
