@@ -5,6 +5,7 @@
 
 #include "filter/bound.h"
 #include "filter/internal.h"
+#include "filter/remedies.h"
 #include "filter/two_fields.h"
 
 /* ---- Fields that a patch writes ---- */
@@ -72,8 +73,7 @@ struct scope {
 
 /* A summary of the conditions that have the same field as a given one. */
 struct field_use {
-  bool tests_presence;   /* the client has written exists or isNull, and so has thought of missing fields */
-  bool takes_odd_values; /* that test asks for a missing field, which the given negation takes anyway */
+  bool takes_odd_values;    /* one asks for a missing field, which the given negation takes anyway */
   struct value_types types; /* of the operands of the conditions that are like the given one */
   bool has_its_number;      /* one of those has the given one's text as a number */
 };
@@ -110,11 +110,8 @@ static void find_use(const struct filter *filter, const struct condition *of, st
     for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
       if (c->op == OPERATOR_OR) find_use(c->filters, of, use);
       if (c->op == OPERATOR_OR || !json_path_equal(&c->field, &of->field)) continue;
-      if (tests_presence(c) && !c->stands_for_null) {
-        use->tests_presence = true;
-        /* exists=true and isNull=false narrow a filter for their own reasons, and say nothing about types. */
-        if (c->is_negated == of->is_negated) use->takes_odd_values = true;
-      }
+      /* exists=true and isNull=false narrow a filter for their own reasons, and say nothing about types. */
+      if (tests_presence(c) && c->is_negated == of->is_negated) use->takes_odd_values = true;
       if (c->is_negated != of->is_negated || c->op != of->op) continue;
 
       /* The clients send one value as two such conditions: as a number, and as its text. */
@@ -136,19 +133,25 @@ static bool patch_writes(struct marking *m, struct json_path path) {
                                            : is_written_by_merge(m->patch, path);
 }
 
+/* Returns true if the field's name may be wrong. A patch that writes the field shows that it is new. */
+static bool may_be_misspelt(struct marking *m, struct json_path field, struct scope scope) {
+  const struct json_path path = {m->steps, scope.steps_n + field.n};
+  if (field.n == 0 || (scope.steps_n == 0 && path_names_id(&field))) return false;
+  if (path.n >= JSON_DEPTH_MAX) return false; /* the steps would not fit */
+  memcpy(m->steps + scope.steps_n, field.steps, field.n * sizeof *m->steps);
+  return !patch_writes(m, path);
+}
+
 static unsigned ambiguities_of_negation(struct marking *m, struct condition *c, struct scope scope,
                                         struct field_use use) {
-  if (tests_presence(c)) return use.tests_presence ? 0 : AMBIGUITY_MISSING;
+  if (tests_presence(c)) return may_be_misspelt(m, c->field, scope) ? AMBIGUITY_MISSPELT : 0;
 
   /* A negation of only null, or of an empty list, has no type of its own. */
   if (c->matched_types.values == 0) return 0;
   c->negated_types = use.types;
   /* People also write this alternative from their habits in SQL or MongoDB, and not to allow other types. */
   if (use.takes_odd_values) return c->op == OPERATOR_EQ ? AMBIGUITY_SPELLING : 0;
-  const bool is_id = scope.steps_n == 0 && condition_is_on_id(c);
-  const struct json_path path = {m->steps, scope.steps_n + c->field.n};
-  if (is_id || c->field.n == 0 || use.tests_presence || patch_writes(m, path)) return AMBIGUITY_TYPE;
-  return AMBIGUITY_TYPE | AMBIGUITY_ABSENT;
+  return may_be_misspelt(m, c->field, scope) ? AMBIGUITY_TYPE | AMBIGUITY_MISSING : AMBIGUITY_TYPE;
 }
 
 static unsigned ambiguities_of_range(const struct condition *c, struct field_use use) {
@@ -159,29 +162,28 @@ static unsigned ambiguities_of_range(const struct condition *c, struct field_use
   if (kind == ISO_NONE || kind == ISO_OTHER) ambiguities |= AMBIGUITY_NO_TIME;
   if (kind == ISO_LOCAL || kind == ISO_ZONED) ambiguities |= AMBIGUITY_ZONE;
   if (kind >= ISO_MONTH && kind <= ISO_ZONED) ambiguities |= AMBIGUITY_NO_DATE;
-  if (c->bound.covers_period) ambiguities |= AMBIGUITY_PERIOD;
+  if (kind >= ISO_DAY && kind <= ISO_ZONED) ambiguities |= AMBIGUITY_TIME_FORM;
+  /* Only a condition that takes the period can take more than its author has seen. */
+  if (c->bound.covers_period && (c->op == OPERATOR_LTE) != c->excludes) ambiguities |= AMBIGUITY_PERIOD;
   return ambiguities;
 }
 
 /* A missing side meets every negation, so a misspelt name on either side would take all documents. */
 static unsigned ambiguities_of_two_fields(struct marking *m, struct condition *c, struct scope scope) {
-  unsigned ambiguities = AMBIGUITY_PERIOD | AMBIGUITY_ZONE;
+  unsigned ambiguities = AMBIGUITY_DAY | AMBIGUITY_ZONE;
   for (size_t side = 0; side < 2; side++) {
     const struct condition alone = {
         .op = c->op, .is_negated = c->is_negated, .field = side == 0 ? c->field : c->other.field};
-    const struct json_path path = {m->steps, scope.steps_n + alone.field.n};
     if (json_path_may_enter_arrays(&alone.field)) ambiguities |= AMBIGUITY_IN_ARRAY;
     if (!c->excludes) continue;
 
     struct field_use use = {0};
     find_use(scope.filter, &alone, &use);
     m->units += SEARCH_UNITS;
-    if (!use.takes_odd_values) ambiguities |= AMBIGUITY_TYPE;
-    if (use.tests_presence) continue;
-    if (path.n >= JSON_DEPTH_MAX) continue; /* the steps would not fit */
-    memcpy(m->steps + scope.steps_n, alone.field.steps, alone.field.n * sizeof *m->steps);
-    c->other.must_exist[side] = !patch_writes(m, path);
-    if (c->other.must_exist[side]) ambiguities |= AMBIGUITY_ABSENT;
+    if (use.takes_odd_values) continue;
+    ambiguities |= AMBIGUITY_TYPE;
+    if (may_be_misspelt(m, alone.field, scope))
+      ambiguities |= side == 0 ? AMBIGUITY_MISSING : AMBIGUITY_OTHER_MISSING;
   }
   return ambiguities;
 }
@@ -246,6 +248,22 @@ static unsigned gather(const struct filter *filter) {
 
 void query_gather_ambiguities(struct query *query) {
   query->ambiguities = gather(query->filter);
+}
+
+static void drop_marks(struct filter *filter, const struct condition *only, unsigned dropped) {
+  for (; filter != NULL; filter = filter->next) {
+    for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
+      drop_marks(c->filters, only, dropped);
+      if (only != NULL && c != only) continue;
+      c->ambiguities &= ~dropped;
+      c->marked_ambiguities &= ~dropped;
+    }
+  }
+}
+
+void query_drop_ambiguities(struct query *query, const struct condition *only, unsigned dropped) {
+  drop_marks(query->filter, only, dropped);
+  query_gather_ambiguities(query);
 }
 
 /* ---- Marking a list ---- */
@@ -396,17 +414,15 @@ static void explain_spelling(const struct condition *c, struct slice value, stru
 
 void ambiguity_explain(const struct found_ambiguity *found, struct bytes *message) {
   const struct condition *c = found->condition;
+  if ((found->kind & AMBIGUITIES_OF_MISSING_FIELDS) != 0) {
+    remedy_for_missing_field(c, found->kind == AMBIGUITY_MISSING ? c->field : c->other.field, message);
+    return;
+  }
   if (c->op == OPERATOR_FIELDS) {
     two_fields_explain(found, message);
     return;
   }
   condition_append_field(c, message);
-  if (found->kind == AMBIGUITY_MISSING) {
-    bytes_append_string(message,
-                        " is missing, and the filter has null for it. Is a variable unset? Write "
-                        "{\"isNull\":true} for null or a missing field, or {\"eq\":null} for null alone.");
-    return;
-  }
   bytes_append_string(message, " is ");
   ambiguity_append_value(found->value, message);
   if (found->kind == AMBIGUITY_TYPE) {
@@ -440,8 +456,13 @@ void ambiguity_explain(const struct found_ambiguity *found, struct bytes *messag
     bytes_append_string(
         message, " compares with it by bytes, since one of them has no zone. As times in UTC, they give "
                  "another result. Write the bound in the form of the stored times.");
+  else if (found->kind == AMBIGUITY_TIME_FORM)
+    bytes_append_string(
+        message, " is within a day of that string, which is no ISO date or time, so only their bytes "
+                 "would count. Store times as 2026-03-01T09:30:00Z, or choose such strings by prefix.");
   else
-    bytes_append_string(message,
-                        " is a period that includes this value, so lte and gt could mean its start or its "
-                        "end. Use lt or gte, with the start of this period or of the next.");
+    bytes_append_string(
+        message,
+        " includes that value, but the field also has the bound itself, which sorts before it. For the "
+        "whole period, use lt with the start of the next one. Otherwise use lt and eq with this bound.");
 }

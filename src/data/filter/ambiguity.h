@@ -24,6 +24,8 @@ static inline void condition_keep_ambiguities(struct condition *c, unsigned kept
   c->ambiguities = c->marked_ambiguities & kept;
 }
 void query_gather_ambiguities(struct query *);
+/* Removes these marks for good, from one condition, or from all if `only` is NULL. */
+void query_drop_ambiguities(struct query *, const struct condition *only, unsigned dropped);
 
 /* Returns the one of the condition's ambiguities that a value has, or 0. value.at is NULL for a missing
  * field.

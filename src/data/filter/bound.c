@@ -12,6 +12,16 @@ static bool is_upper(enum query_operator op) {
   return op == OPERATOR_LT || op == OPERATOR_LTE;
 }
 
+/* Returns false if the text does not begin with a day. Otherwise sets the first second of that day in UTC. */
+static bool read_first_day(struct slice text, int64_t *seconds) {
+  char midnight[] = "YYYY-MM-DDT00";
+  if (text.n < ISO_DAY_BYTES) return false;
+  memcpy(midnight, text.at, ISO_DAY_BYTES);
+  const struct iso_time time = iso_time_read(slice_of(midnight), false);
+  *seconds = time.seconds;
+  return time.kind == ISO_LOCAL;
+}
+
 void condition_read_bound(struct condition *c) {
   assert(condition_is_comparison(c));
   const struct operand *o = &c->operands[0];
@@ -20,6 +30,7 @@ void condition_read_bound(struct condition *c) {
 
   c->bound.time = iso_time_read(text_of_bound(c), !o->is_quoted);
   const enum iso_kind kind = c->bound.time.kind;
+  if (kind == ISO_DAY) read_first_day(text_of_bound(c), &c->bound.time.seconds);
   /* A period sorts just before its first moment, so its bytes serve lt and gte. */
   c->bound.covers_period =
       kind >= ISO_YEAR && kind <= ISO_DAY && (c->op == OPERATOR_LTE || c->op == OPERATOR_GT);
@@ -127,6 +138,15 @@ static bool begins_like_date(struct slice text) {
   return iso_time_read(month, false).kind != ISO_NONE;
 }
 
+/* Returns true if the text begins with the bound's day in UTC, or with the day before or after it. No offset
+ * could move any other time past the bound. */
+static bool begins_near_bound(const struct condition *c, struct slice text) {
+  int64_t start;
+  if (!read_first_day(text, &start)) return false;
+  const int64_t distance = c->bound.time.seconds - start;
+  return distance >= -CALENDAR_DAY_S && distance < 2 * (int64_t)CALENDAR_DAY_S;
+}
+
 static enum ambiguity ambiguity_of_text(const struct condition *c, struct slice text) {
   const struct slice bound = text_of_bound(c);
   int by_value;
@@ -137,6 +157,9 @@ static enum ambiguity ambiguity_of_text(const struct condition *c, struct slice 
   }
 
   const struct iso_time time = iso_time_read(text, false);
+  const bool is_unknown = time.kind == ISO_NONE || time.kind == ISO_OTHER;
+  if (is_unknown && (c->ambiguities & AMBIGUITY_TIME_FORM) != 0 && begins_near_bound(c, text))
+    return AMBIGUITY_TIME_FORM;
   if (!iso_time_is_date(&time)) {
     if ((c->ambiguities & AMBIGUITY_NO_DATE) == 0 || begins_like_date(text)) return 0;
     /* A value such as "never" does no harm where the range spares it. */
@@ -261,7 +284,10 @@ void bound_divide_texts(const struct condition *c, uint32_t forms, struct text_d
   if (is_by_value && (bound->time.kind != ISO_YEAR || !has_dates)) return;
   const struct text_range all = is_by_value ? NUMBER_TEXTS : ALL_TEXTS;
 
-  if (bound->rule == BOUND_INSTANT && (forms & FORMS_ZONED) != 0) {
+  const bool may_have_unknown_times = has_others || (forms >> FORM_UNZONED & 1) != 0;
+  if (may_have_unknown_times && (c->ambiguities & AMBIGUITY_TIME_FORM) != 0) {
+    divide_around_days(c, d);
+  } else if (bound->rule == BOUND_INSTANT && (forms & FORMS_ZONED) != 0) {
     divide_instants(c, forms, d);
   } else if (bound->covers_period && has_dates) {
     /* Only dates are within the period. A text such as 2026-03-01-b merely begins like it. */

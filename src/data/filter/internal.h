@@ -25,9 +25,11 @@ void condition_set_field(struct condition *, const struct json_paths *paths, str
 /* Sets the second field of a comparison, after its first. Returns false if one of the two has a *. */
 bool condition_set_other_field(struct query *, struct condition *, const struct json_paths *paths,
                                struct query_field, struct bytes *fault);
-/* Call this for the last condition of its filter, once that has its operands. If it is `ne` or `notIn` with a
- * null, a missing field then counts as that null. Returns the number of conditions that it has added. */
-size_t condition_count_missing_as_null(struct query *, struct condition *);
+/* Returns true if the condition compares with null. */
+bool condition_has_null(const struct condition *);
+/* Takes such a condition, once it has all its operands. Only `ne` and `notIn` take null, and this adds the
+ * condition that their field exists. `may_enter_arrays` is as for remedy_for_null(). */
+bool condition_accept_null(struct query *, struct condition *, bool may_enter_arrays, struct bytes *fault);
 /* Replaces a choice that has one alternative with that alternative's conditions, if it has any. */
 void choice_simplify(struct condition *choice);
 void filter_free(struct filter *); /* with its later alternatives; accepts NULL */

@@ -2,6 +2,7 @@
 
 #include "filter/ambiguity.h"
 #include "filter/internal.h"
+#include "filter/remedies.h"
 
 /* ---- Mistaken values ---- */
 
@@ -198,6 +199,11 @@ static bool explain_empty_part(struct bytes *message) {
 static bool filter_overreaches(const struct filter *filter, struct bytes *message) {
   for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
     if (c->op == OPERATOR_OR && has_covering_alternatives(c, message)) return true;
+    /* With an unset variable, ne would spare none of the documents that its author has meant. */
+    if (condition_has_null(c)) {
+      remedy_for_null(c, true, message);
+      return true;
+    }
     for (const struct filter *inner = c->filters; inner != NULL; inner = inner->next) {
       if (truth_of_filter(inner) == ALWAYS) return explain_empty_part(message);
       if (filter_overreaches(inner, message)) return true;

@@ -128,7 +128,7 @@ static enum ambiguity ambiguity_of_times(const struct condition *c, const struct
   const bool has_day_and_time =
       (a->kind == ISO_DAY && has_time_of_day(b)) || (b->kind == ISO_DAY && has_time_of_day(a));
   if (has_day_and_time && memcmp(t->texts[0].at, t->texts[1].at, ISO_DAY_BYTES) == 0)
-    return meets_by_bytes != difference_meets(c, 0) ? AMBIGUITY_PERIOD : 0;
+    return meets_by_bytes != difference_meets(c, 0) ? AMBIGUITY_DAY : 0;
 
   const bool lacks_zone = a->kind == ISO_LOCAL || b->kind == ISO_LOCAL;
   if (lacks_zone && has_time_of_day(a) && has_time_of_day(b))
@@ -142,7 +142,9 @@ static enum json_type kind_of(struct slice value) {
 }
 
 enum ambiguity two_fields_find_ambiguity(const struct condition *c, struct slice value, struct slice other) {
-  if (value.at == NULL || other.at == NULL) return 0;
+  if (value.at == NULL && (c->ambiguities & AMBIGUITY_MISSING) != 0) return AMBIGUITY_MISSING;
+  if (other.at == NULL) return c->ambiguities & AMBIGUITY_OTHER_MISSING;
+  if (value.at == NULL) return 0;
   const enum json_type kind = kind_of(value), other_kind = kind_of(other);
   if (kind == JSON_NULL || other_kind == JSON_NULL || are_ids_of_two_types(c, kind, other_kind)) return 0;
 
@@ -185,7 +187,7 @@ void two_fields_explain(const struct found_ambiguity *found, struct bytes *messa
         message, ". The filter negates a comparison that such values never meet, so it would not spare "
                  "them. Correct the document. If you do mean values of any type, add an alternative "
                  "{\"isNull\":true} for each of the two fields with $or.");
-  else if (found->kind == AMBIGUITY_PERIOD)
+  else if (found->kind == AMBIGUITY_DAY)
     bytes_append_string(message,
                         ". One is a day, and the other a time within it, so the day could mean its start or "
                         "all of it. Store both as days, or both as times.");

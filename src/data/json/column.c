@@ -58,6 +58,10 @@ static bool looks_like_utc(struct slice string) {
   static const char offset[] = "+00:00\"";
   const char *end = string.at + string.n;
   if (string.n < 1 + SECOND_BYTES + strlen("Z\"") || string.at[1 + DAY_BYTES] != 'T') return false;
+  /* A bulk change must see unusual times, such as 24:00:00, a leap second, or a comma before the fraction. */
+  const char *clock = string.at + 1 + DAY_BYTES + 1, after = string.at[1 + SECOND_BYTES];
+  if (memcmp(clock, "24", 2) >= 0 || clock[2] != ':' || clock[5] != ':' || clock[6] > '5') return false;
+  if (after != '.' && after != 'Z' && after != '+') return false;
   return end[-2] == 'Z' || (string.n > SECOND_BYTES + strlen(offset) &&
                             memcmp(end - strlen(offset), offset, strlen(offset)) == 0);
 }

@@ -99,11 +99,7 @@ static void describe_filters(struct bytes *out, const struct filter *filter) {
   for (; filter != NULL; filter = filter->next) {
     bytes_append_string(out, "(");
     for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
-      const uint8_t flags[] = {'c',
-                               (uint8_t)c->op,
-                               c->is_negated,
-                               c->stands_for_null,
-                               (uint8_t)c->bound.rule,
+      const uint8_t flags[] = {'c', (uint8_t)c->op, c->is_negated, (uint8_t)c->bound.rule,
                                c->bound.covers_period};
       bool is_inverted = false;
       bytes_append(out, flags, sizeof flags);

@@ -112,8 +112,11 @@ static unsigned ambiguities_left_by(const struct field_type *values) {
 static unsigned ambiguities_left(const struct leaf *leaf) {
   const unsigned left = ambiguities_left_by(leaf->values);
   if (leaf->other_values == NULL) return left;
+  const unsigned of_other = ambiguities_left_by(leaf->other_values);
+  const unsigned of_sides =
+      (left & ~(unsigned)AMBIGUITY_OTHER_MISSING) | (of_other & ~(unsigned)AMBIGUITY_MISSING);
   /* A schema may allow several types in each of two fields, or an array beside an object. */
-  return left | ambiguities_left_by(leaf->other_values) | AMBIGUITY_TYPE | AMBIGUITY_IN_ARRAY;
+  return of_sides | AMBIGUITY_TYPE | AMBIGUITY_IN_ARRAY;
 }
 
 static void convert_leaf(struct binding *b, const struct leaf *leaf, const uint8_t *seed, size_t *budget) {

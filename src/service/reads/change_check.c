@@ -6,199 +6,92 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "filter/ambiguity.h"
+#include "query/scan.h"
+#include "reads/stored_names.h"
 
-enum {
-  NAME_BYTES_MAX = 64, /* a longer name is not typed by hand */
-  DOCUMENT_UNITS = 64,
-  BYTES_PER_UNIT = 4,
+enum { NAMED_DOCUMENTS_MAX = 100 }; /* an error lists the names of so many documents, and of its match */
+
+/* A field of a condition whose mark may need a search of the collection. */
+struct watched_field {
+  const struct condition *condition;
+  enum ambiguity kind;
+  struct stored_names names; /* it owns the steps of its path, but not their names */
 };
 
-/* A field that the filter negates, and that no document so far has. */
-struct absent_field {
-  struct json_path path;            /* from the document's root; it owns its steps, but not their names */
-  bool is_compared;                 /* with another field */
-  size_t similar_step;              /* the step that `similar` is one slip away from */
-  char similar[NAME_BYTES_MAX + 1]; /* a name in a match, or empty */
+/* The search for any document that meets one condition. */
+struct witness_search {
+  struct selection selection;
+  struct scan scan;
 };
 
 struct change_check {
-  ARRAY_OF(struct absent_field) absent;
-  size_t next_absent; /* the next one to look for in the current document */
-  uint64_t matches_n;
+  struct query *query;     /* not owned */
+  struct store_view *view; /* not owned */
+  struct slice collection; /* not owned */
+  ARRAY_OF(struct watched_field) fields;
 
-  const struct store_record *latest; /* that change_check_finish() has passed, or NULL */
-  bool has_spared_document;          /* one of those does not match */
+  /* The progress with the current match. */
+  enum { STAGE_NEW, STAGE_EVALUATING, STAGE_NAMES, STAGE_SEARCHING, STAGE_LISTING } stage;
+  size_t field;                     /* the number of the field that the last three stages work on */
+  struct witness_search *search;    /* in STAGE_SEARCHING; owned, or NULL before its first step */
+  const struct store_record *named; /* in STAGE_LISTING: the latest document of the view, or NULL */
+  size_t named_n;
 
-  bool is_evaluating; /* the evaluator is in the middle of the current document */
-  bool is_evaluated;  /* it has finished with that */
-  struct evaluator evaluator;
+  struct evaluator evaluator; /* it comes last, since it has its own function to open it */
 };
 
-/* ---- Fields that no document has ---- */
+/* ---- The watched fields ---- */
 
-/* `steps` lead to the document or element in which the field's path begins. */
-static void add_absent_field(struct change_check *k, const struct json_step *steps, size_t steps_n,
-                             struct json_path field, bool is_compared) {
+/* `steps` lead to the document or element in which the condition's paths begin. */
+static void watch_field(struct change_check *k, const struct condition *c, enum ambiguity kind,
+                        const struct json_step *steps, size_t steps_n) {
+  if ((c->ambiguities & kind) == 0) return;
+  const struct json_path field = kind == AMBIGUITY_OTHER_MISSING ? c->other.field : c->field;
   const struct json_path path = {memory_alloc((steps_n + field.n) * sizeof *steps), steps_n + field.n};
   for (size_t i = 0; i < path.n; i++) path.steps[i] = i < steps_n ? steps[i] : field.steps[i - steps_n];
-  *ARRAY_PUSH(k->absent) = (struct absent_field){.path = path, .is_compared = is_compared};
+  *ARRAY_PUSH(k->fields) = (struct watched_field){c, kind, {.path = path}};
 }
 
-static void add_absent_fields(struct change_check *k, const struct filter *filter, struct json_step *steps,
-                              size_t steps_n) {
+static void watch_fields(struct change_check *k, const struct filter *filter, struct json_step *steps,
+                         size_t steps_n) {
+  static const enum ambiguity kinds[] = {AMBIGUITY_MISSING, AMBIGUITY_OTHER_MISSING, AMBIGUITY_MISSPELT,
+                                         AMBIGUITY_PERIOD};
   for (; filter != NULL; filter = filter->next) {
     for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
       size_t n = steps_n;
       if (n + c->field.n >= JSON_DEPTH_MAX) continue; /* such a condition has no mark */
+      for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) watch_field(k, c, kinds[i], steps, steps_n);
       for (size_t i = 0; i < c->field.n; i++) steps[n++] = c->field.steps[i];
-      if ((c->ambiguities & AMBIGUITY_ABSENT) != 0) {
-        const bool compares = c->op == OPERATOR_FIELDS;
-        if (!compares || c->other.must_exist[0]) add_absent_field(k, steps, steps_n, c->field, compares);
-        if (c->other.must_exist[1]) add_absent_field(k, steps, steps_n, c->other.field, compares);
-      }
       if (c->op == OPERATOR_ANY) steps[n++] = (struct json_step){slice_of("*"), SIZE_MAX};
-      add_absent_fields(k, c->filters, steps, n);
+      watch_fields(k, c->filters, steps, n);
     }
   }
 }
 
-static struct slice skip_separators(struct slice name) {
-  while (name.n > 0 && (name.at[0] == '_' || name.at[0] == '-'))
-    name = (struct slice){name.at + 1, name.n - 1};
-  return name;
+/* Returns k->fields.n if the ambiguity needs no search. */
+static size_t find_field(const struct change_check *k, const struct found_ambiguity *found) {
+  size_t i = 0;
+  while (i < k->fields.n &&
+         (k->fields.at[i].condition != found->condition || k->fields.at[i].kind != found->kind))
+    i++;
+  return i;
 }
 
-/* Returns true for two names such as isPinned and is_pinned. */
-static bool differ_only_in_style(struct slice a, struct slice b) {
-  for (;;) {
-    a = skip_separators(a);
-    b = skip_separators(b);
-    if (a.n == 0 || b.n == 0) return a.n == b.n;
-    if (!slice_equal_caseless((struct slice){a.at, 1}, (struct slice){b.at, 1})) return false;
-    a = (struct slice){a.at + 1, a.n - 1};
-    b = (struct slice){b.at + 1, b.n - 1};
-  }
+static void close_field(struct watched_field *field) {
+  stored_names_close(&field->names);
+  free(field->names.path.steps);
 }
 
-/* A slip is another case or style, two swapped letters, or one letter that is wrong, missing or added. */
-static bool is_one_slip_away(struct slice a, struct slice b) {
-  enum { LETTERS_MIN = 3 }; /* shorter names are all alike */
-  if (differ_only_in_style(a, b)) return true;
-  if (a.n < LETTERS_MIN || b.n < LETTERS_MIN) return false;
-  while (a.n > 0 && b.n > 0 && a.at[0] == b.at[0]) {
-    a = (struct slice){a.at + 1, a.n - 1};
-    b = (struct slice){b.at + 1, b.n - 1};
-  }
-  while (a.n > 0 && b.n > 0 && a.at[a.n - 1] == b.at[b.n - 1]) {
-    a.n--;
-    b.n--;
-  }
-  return (a.n <= 1 && b.n <= 1) || (a.n == 2 && b.n == 2 && a.at[0] == b.at[1] && a.at[1] == b.at[0]);
+/* Takes the current field's mark off its condition, since other documents have shown it to be harmless. */
+static void drop_field(struct change_check *k) {
+  struct watched_field *field = &k->fields.at[k->field];
+  assert((field->kind & AMBIGUITIES_OF_COLLECTIONS) != 0);
+  query_drop_ambiguities(k->query, field->condition, field->kind);
+  close_field(field);
+  *field = k->fields.at[--k->fields.n];
 }
 
-struct field_search {
-  struct absent_field *field;
-  bool notes_similar;
-  struct bytes name; /* scratch space */
-  size_t bytes;      /* that the search has passed */
-};
-
-/* Returns true if the value has the field's path from this step on, as a filter follows it. */
-static bool has_path(struct field_search *s, struct slice value, size_t step) {
-  struct absent_field *field = s->field;
-  if (step == field->path.n) return true;
-  const struct json_step *wanted = &field->path.steps[step];
-  struct slice name, item;
-  if (json_type(value) < JSON_ARRAY) return false;
-  struct json_cursor cursor = json_open(value);
-  s->bytes += value.n;
-
-  /* A position or a * uses up its step. A name stays, since it applies to each element. */
-  if (json_type(value) == JSON_ARRAY) {
-    const size_t next = json_step_is_name(wanted) ? step : step + 1;
-    for (size_t i = 0; json_next_element(&cursor, &item); i++)
-      if ((wanted->index == SIZE_MAX || wanted->index == i) && has_path(s, item, next)) return true;
-    return false;
-  }
-
-  while (json_next_member(&cursor, &name, &item)) {
-    s->name.n = 0;
-    json_decode(name, &s->name);
-    const struct slice stored = slice_of_bytes(&s->name);
-    if (slice_equal(stored, wanted->name)) return has_path(s, item, step + 1);
-    /* The first similar name is kept, since it shows that the filter is misspelt. */
-    if (s->notes_similar && field->similar[0] == '\0' && stored.n <= NAME_BYTES_MAX &&
-        json_step_is_name(wanted) && is_one_slip_away(stored, wanted->name)) {
-      field->similar_step = step;
-      memcpy(field->similar, stored.at, stored.n);
-    }
-  }
-  return false;
-}
-
-static void drop_absent_field(struct change_check *k, size_t i) {
-  free(k->absent.at[i].path.steps);
-  k->absent.at[i] = k->absent.at[--k->absent.n];
-}
-
-/* Drops the fields that the document has. Returns false if the budget ran out. */
-static bool look_for_fields(struct change_check *k, struct slice document, bool is_match, size_t *budget) {
-  while (k->next_absent < k->absent.n) {
-    if (*budget == 0) return false;
-    struct field_search s = {&k->absent.at[k->next_absent], .notes_similar = is_match};
-    if (has_path(&s, document, 0))
-      drop_absent_field(k, k->next_absent);
-    else
-      k->next_absent++;
-    budget_spend(budget, DOCUMENT_UNITS + s.bytes / BYTES_PER_UNIT);
-    bytes_close(&s.name);
-  }
-  k->next_absent = 0;
-  return true;
-}
-
-static enum check_verdict refuse_absent_field(const struct absent_field *field, struct error *error) {
-  struct bytes path = {0}, advice = {0};
-  json_path_append(&field->path, 0, &path);
-  const struct slice step = field->path.steps[field->similar_step].name;
-  if (field->similar[0] != '\0')
-    bytes_printf(&advice, "Did you mean %s instead of %.*s?", field->similar, (int)step.n, step.at);
-  else if (field->is_compared)
-    bytes_append_string(&advice, "So its comparison would spare no document. Check the field's name.");
-  else
-    bytes_append_string(&advice, "So the change would take every document. Check the field's name.");
-  error_set(error, PROBLEM_INVALID_PARAMETER,
-            "Nothing was changed: the filter negates %sthe field %s, which no document has. %s If the name "
-            "is right, "
-            "add exists or isNull on that field, as in "
-            "{\"$or\":[{FIELD:{\"isNull\":true}},{FIELD:{%s}}]}.",
-            field->is_compared ? "a comparison with " : "", bytes_text(&path), bytes_text(&advice),
-            field->is_compared ? "\"neField\":OTHER" : "\"ne\":VALUE");
-  bytes_close(&path);
-  bytes_close(&advice);
-  return CHECK_REFUSES;
-}
-
-/* ---- The check ---- */
-
-struct change_check *change_check_new(const struct query *query) {
-  struct change_check *k = memory_alloc(sizeof *k);
-  struct json_step steps[JSON_DEPTH_MAX];
-  memset(k, 0, offsetof(struct change_check, evaluator));
-  evaluator_open(&k->evaluator, query);
-  k->evaluator.checks_ambiguities = true;
-  add_absent_fields(k, query->filter, steps, 0);
-  return k;
-}
-
-static enum evaluation evaluate(struct change_check *k, struct slice document, size_t *budget) {
-  if (*budget == 0) return EVALUATION_MORE;
-  if (!k->is_evaluating) evaluator_begin(&k->evaluator, document);
-  const enum evaluation evaluation = evaluator_step(&k->evaluator, budget);
-  k->is_evaluating = evaluation == EVALUATION_MORE;
-  k->is_evaluated = !k->is_evaluating;
-  return evaluation;
-}
+/* ---- Refusals ---- */
 
 void change_check_refuse_match(struct error *error, const struct store_record *record,
                                const struct found_ambiguity *ambiguity) {
@@ -210,72 +103,186 @@ void change_check_refuse_match(struct error *error, const struct store_record *r
   bytes_close(&message);
 }
 
-enum check_verdict change_check_match(struct change_check *k, const struct store_record *match,
-                                      size_t *budget, struct error *error) {
-  const struct slice document = store_record_body(match);
-  if (!k->is_evaluated) {
-    const enum evaluation evaluation = evaluate(k, document, budget);
-    if (evaluation == EVALUATION_MORE) return CHECK_MORE;
-    if (evaluation == EVALUATION_HOLDS && k->evaluator.ambiguity.condition != NULL) {
-      change_check_refuse_match(error, match, &k->evaluator.ambiguity);
-      return CHECK_REFUSES;
-    }
+/* Refuses a field that no document has. The error offers no isNull, which would take all with a wrong name.
+ */
+static enum check_verdict list_stored_names(struct change_check *k, const struct store_record *match,
+                                            size_t *budget, struct error *error) {
+  struct watched_field *field = &k->fields.at[k->field];
+  field->names.lists_names = true;
+  for (; k->named_n <= NAMED_DOCUMENTS_MAX; k->named_n++) {
+    if (*budget == 0) return CHECK_MORE;
+    const struct slice after = k->named != NULL ? store_record_id(k->named) : (struct slice){0};
+    if (k->named_n > 0 && (k->named = store_view_after(k->view, k->collection, after)) == NULL) break;
+    stored_names_search(&field->names, store_record_body(k->named_n > 0 ? k->named : match), budget);
   }
-  if (!look_for_fields(k, document, true, budget)) return CHECK_MORE;
-  k->is_evaluated = false;
-  k->matches_n++;
-  return CHECK_PASSES;
+
+  struct bytes text = {0};
+  json_path_append(&field->names.path, 0, &text);
+  bytes_append_string(&text, ", which no document has.");
+  stored_names_explain(&field->names, &text);
+  error_set(error, PROBLEM_INVALID_PARAMETER,
+            "Nothing was changed: the filter %s the field %s If the name is right, leave that condition out, "
+            "since it spares no document.",
+            field->kind == AMBIGUITY_MISSPELT ? "asks for the absence of" : "negates", bytes_text(&text));
+  bytes_close(&text);
+  return CHECK_REFUSES;
 }
 
-/* A field may simply be new. That is likely if the filter spares a document, and no name is similar.
- * But nobody compares with a field that never has a value. */
-static void drop_plausible_fields(struct change_check *k) {
-  for (size_t i = k->absent.n; i-- > 0;)
-    if (k->absent.at[i].similar[0] == '\0' && !k->absent.at[i].is_compared) drop_absent_field(k, i);
-  k->has_spared_document = true;
+/* ---- Searching the collection ---- */
+
+/* Begins to search for a document that has the field, or that has the bound of the period in it. */
+static void open_search(struct change_check *k, const struct store *store) {
+  static const uint8_t no_seed[JSON_SEED_BYTES]; /* one operand needs no hash table */
+  const struct watched_field *field = &k->fields.at[k->field];
+  const bool is_period = field->kind == AMBIGUITY_PERIOD;
+  struct bytes name = {0}, value = {0}, fault = {0};
+  json_path_append(&field->names.path, 0, &name);
+  bytes_append_string(&name, is_period ? ":eq" : ":exists");
+  if (is_period)
+    name_quote(slice_of_bytes(&field->condition->operands[0].text), &value);
+  else
+    bytes_append_string(&value, "true");
+
+  /* Paths in several levels of `any` may be too long together. Any document is a witness then. */
+  k->search = memory_zalloc(sizeof *k->search);
+  struct selection *s = &k->search->selection;
+  if (!query_add_condition(&s->query, slice_of_bytes(&name), slice_of_bytes(&value), &fault))
+    query_close(&s->query);
+  query_finish(&s->query, no_seed);
+  scan_open_view(&k->search->scan, k->view, store, k->collection, s,
+                 &(struct scan_goal){.first = 1, .is_unordered = true});
+  bytes_close(&name);
+  bytes_close(&value);
+  bytes_close(&fault);
 }
 
-enum check_verdict change_check_finish(struct change_check *k, const struct store_view *view,
-                                       struct slice collection, bool has_all_matches, size_t *budget,
-                                       struct error *error) {
-  if (k->matches_n == 0 || k->absent.n == 0) return CHECK_PASSES;
-  const bool has_seen_all = has_all_matches && k->matches_n == store_view_count(view, collection);
-  if (has_all_matches && !has_seen_all && !k->has_spared_document) drop_plausible_fields(k);
+static void close_search(struct change_check *k) {
+  if (k->search == NULL) return;
+  const struct store_view *view = scan_close(&k->search->scan);
+  assert(view == k->view);
+  selection_close(&k->search->selection);
+  free(k->search);
+  k->search = NULL;
+}
 
-  /* No match has these fields, but another document may. The walk ends as soon as none is in doubt. */
-  while (!has_seen_all && k->absent.n > 0) {
-    const struct store_record *record = store_view_after(
-        view, collection, k->latest != NULL ? store_record_id(k->latest) : (struct slice){0});
-    if (record == NULL) break;
-    if (!k->has_spared_document && !k->is_evaluated) {
-      const enum evaluation evaluation = evaluate(k, store_record_body(record), budget);
-      if (evaluation == EVALUATION_MORE) return CHECK_MORE;
-      if (evaluation == EVALUATION_FAILS) drop_plausible_fields(k);
-    }
-    if (!look_for_fields(k, store_record_body(record), false, budget)) return CHECK_MORE;
-    k->is_evaluated = false;
-    k->latest = record;
+static enum check_verdict search_collection(struct change_check *k, const struct store *store,
+                                            const struct store_record *match, size_t *budget,
+                                            struct error *error) {
+  if (k->search == NULL) open_search(k, store);
+  const enum scan_result found = scan_next(&k->search->scan, budget);
+  if (found == SCAN_MORE) return CHECK_MORE;
+  close_search(k);
+
+  const enum ambiguity kind = k->fields.at[k->field].kind;
+  if (found == SCAN_END && kind != AMBIGUITY_PERIOD) {
+    k->stage = STAGE_LISTING;
+    return CHECK_MORE;
   }
-  if (k->absent.n == 0) return CHECK_PASSES;
+  if (found == SCAN_MATCH && kind != AMBIGUITY_MISSPELT) {
+    change_check_refuse_match(error, match, &k->evaluator.ambiguity);
+    return CHECK_REFUSES;
+  }
 
-  /* A similar name explains more. */
-  const struct absent_field *field = k->absent.at;
-  for (size_t i = 0; i < k->absent.n; i++)
-    if (k->absent.at[i].similar[0] != '\0') field = &k->absent.at[i];
-  assert(field->similar[0] != '\0' || field->is_compared || !k->has_spared_document);
-  return refuse_absent_field(field, error);
+  /* The match is checked again, since the harmless ambiguity may have hidden another. */
+  drop_field(k);
+  k->stage = STAGE_NEW;
+  return CHECK_MORE;
+}
+
+/* ---- The check ---- */
+
+struct change_check *change_check_new(struct query *query, struct store_view *view, struct slice collection) {
+  struct change_check *k = memory_alloc(sizeof *k);
+  struct json_step steps[JSON_DEPTH_MAX];
+  memset(k, 0, offsetof(struct change_check, evaluator));
+  k->query = query;
+  k->view = view;
+  k->collection = collection;
+  evaluator_open(&k->evaluator, query);
+  k->evaluator.checks_ambiguities = true;
+  watch_fields(k, query->filter, steps, 0);
+  return k;
+}
+
+static enum check_verdict evaluate_match(struct change_check *k, const struct store_record *match,
+                                         size_t *budget, struct error *error) {
+  const struct found_ambiguity *found = &k->evaluator.ambiguity;
+  const enum evaluation evaluation = evaluator_step(&k->evaluator, budget);
+  if (evaluation == EVALUATION_MORE) return CHECK_MORE;
+  if (evaluation == EVALUATION_FAILS || found->condition == NULL) {
+    k->stage = STAGE_NAMES;
+    return CHECK_MORE;
+  }
+
+  k->field = find_field(k, found);
+  if (k->field < k->fields.n) {
+    k->stage = STAGE_SEARCHING;
+    return CHECK_MORE;
+  }
+  change_check_refuse_match(error, match, found);
+  return CHECK_REFUSES;
+}
+
+/* Looks for the next field whose absence the filter asks for, and for a similar name. */
+static enum check_verdict compare_names(struct change_check *k, const struct store_record *match,
+                                        size_t *budget) {
+  while (k->field < k->fields.n && k->fields.at[k->field].kind != AMBIGUITY_MISSPELT) k->field++;
+  if (k->field == k->fields.n) {
+    k->stage = STAGE_NEW;
+    return CHECK_PASSES;
+  }
+
+  struct stored_names *names = &k->fields.at[k->field].names;
+  if (stored_names_search(names, store_record_body(match), budget))
+    drop_field(k);
+  else if (names->similar[0] != '\0')
+    k->stage = STAGE_SEARCHING;
+  else
+    k->field++;
+  return CHECK_MORE;
+}
+
+enum check_verdict change_check_match(struct change_check *k, const struct store *store,
+                                      const struct store_record *match, size_t *budget, struct error *error) {
+  enum check_verdict verdict = CHECK_MORE;
+  while (verdict == CHECK_MORE && *budget > 0) {
+    switch (k->stage) {
+    case STAGE_NEW:
+      /* No value shows a misspelt absence, so that mark alone needs no evaluation. */
+      k->stage =
+          (k->query->ambiguities & ~(unsigned)AMBIGUITY_MISSPELT) != 0 ? STAGE_EVALUATING : STAGE_NAMES;
+      k->field = 0;
+      evaluator_begin(&k->evaluator, store_record_body(match));
+      break;
+    case STAGE_EVALUATING:
+      verdict = evaluate_match(k, match, budget, error);
+      break;
+    case STAGE_NAMES:
+      verdict = compare_names(k, match, budget);
+      break;
+    case STAGE_SEARCHING:
+      verdict = search_collection(k, store, match, budget, error);
+      break;
+    case STAGE_LISTING:
+      verdict = list_stored_names(k, match, budget, error);
+      break;
+    }
+  }
+  return verdict;
 }
 
 size_t change_check_memory_bytes(const struct change_check *k) {
-  return k != NULL
-             ? sizeof *k + k->absent.n * (sizeof *k->absent.at + sizeof(struct json_step[JSON_DEPTH_MAX]))
-             : 0;
+  if (k == NULL) return 0;
+  size_t bytes =
+      sizeof *k + (k->search != NULL ? sizeof *k->search + scan_memory_bytes(&k->search->scan) : 0);
+  return bytes + k->fields.n * (sizeof *k->fields.at + sizeof(struct json_step[JSON_DEPTH_MAX]));
 }
 
 void change_check_free(struct change_check *k) {
   if (k == NULL) return;
-  while (k->absent.n > 0) drop_absent_field(k, 0);
-  free(k->absent.at);
+  close_search(k);
+  for (size_t i = 0; i < k->fields.n; i++) close_field(&k->fields.at[i]);
+  free(k->fields.at);
   evaluator_close(&k->evaluator);
   free(k);
 }

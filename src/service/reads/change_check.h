@@ -1,15 +1,19 @@
-/* Checks the matches of a change by filter before its first write. A bulk update or delete gives it the
- * matches of a scan, and a read with `guard` those of its page. The query is marked and bound
- * (filter/ambiguity.h).
+/* Checks the matches of a bulk update or delete before its first write. The change gives it the matches of a
+ * scan, and a read with `guard` those of its page. The query is marked and bound (filter/ambiguity.h).
  *
- *     check = change_check_new(query);
- *     for (each match) while ((verdict = change_check_match(check, match, &budget, &error)) == CHECK_MORE)
- * ... while ((verdict = change_check_finish(check, view, collection, has_all, &budget, &error)) ==
- * CHECK_MORE) ...
+ *     check = change_check_new(query, view, collection);
+ *     for (each match)
+ *       while ((verdict = change_check_match(check, store, match, &budget, &error)) == CHECK_MORE) ...
  *
- * It refuses a match by accident. It also refuses a negated field that no document has, if a match has a name
- * that is one slip away, or if the filter takes every document. In a comparison of two fields, it always
- * refuses such a field. */
+ * It refuses a match by accident. In three cases it first searches the view for one other document:
+ *
+ *   - A negation takes a match that lacks the field. The error then depends on whether any document has it.
+ *   - The filter asks for a field's absence, and a match has a name that is one slip away. That is refused if
+ *     no document has the field. Other documents' names do not count: without the similar name, a match would
+ *     also meet the corrected filter.
+ *   - lte takes a time within the day that is its bound. That is refused if a document has just that day,
+ *     since the bound may then be the last value of a page that lacks the time. Months and years count too.
+ */
 #ifndef CORACLE_READS_CHANGE_CHECK_H
 #define CORACLE_READS_CHANGE_CHECK_H
 
@@ -23,14 +27,11 @@ enum check_verdict {
   CHECK_REFUSES, /* the error says why */
 };
 
-/* The query must outlive the check, and keep its binding. */
-struct change_check *change_check_new(const struct query *);
-enum check_verdict change_check_match(struct change_check *, const struct store_record *, size_t *budget,
-                                      struct error *);
-/* Call this after the last match. Without `has_all_matches`, a limit has left some out. */
-enum check_verdict change_check_finish(struct change_check *, const struct store_view *,
-                                       struct slice collection, bool has_all_matches, size_t *budget,
-                                       struct error *);
+/* All three must outlive the check, and the query must keep its binding. The check drops the marks of
+ * AMBIGUITIES_OF_COLLECTIONS that it finds harmless. */
+struct change_check *change_check_new(struct query *, struct store_view *, struct slice collection);
+enum check_verdict change_check_match(struct change_check *, const struct store *,
+                                      const struct store_record *, size_t *budget, struct error *);
 /* These two accept NULL. */
 size_t change_check_memory_bytes(const struct change_check *);
 void change_check_free(struct change_check *);

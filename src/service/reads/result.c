@@ -159,33 +159,27 @@ static void append_next_cursor(const struct exchange *x, const struct page *page
   bytes_close(&cursor);
 }
 
-static bool guard_rows(struct read_result *result, struct reading *r, size_t *budget) {
-  const struct selection *s = &result->read->listing->selection;
+static bool guard_rows(struct read_result *result, struct reading *r, const struct exchange *x,
+                       size_t *budget) {
+  struct query *query = &result->read->listing->selection.query;
   const struct page *page = &result->page;
-  if (!result->read->is_guarded || s->query.ambiguities == 0 || result->guard_verdict == CHECK_PASSES)
-    return true;
-  if (result->guard == NULL) result->guard = change_check_new(&s->query);
+  if (!result->read->is_guarded || query->ambiguities == 0) return true;
+  if (result->guard == NULL) result->guard = change_check_new(query, r->view, result->read->collection);
 
-  enum check_verdict verdict = CHECK_PASSES;
-  while (verdict == CHECK_PASSES && result->guarded_n < page->rows_n) {
-    verdict = change_check_match(result->guard, page->rows[result->guarded_n].document, budget, &r->error);
-    if (verdict == CHECK_PASSES) result->guarded_n++;
+  for (; result->guarded_n < page->rows_n; result->guarded_n++) {
+    result->guard_verdict = change_check_match(result->guard, replica_store(x->replica),
+                                               page->rows[result->guarded_n].document, budget, &r->error);
+    if (result->guard_verdict == CHECK_REFUSES) r->has_failed = true;
+    if (result->guard_verdict != CHECK_PASSES) return false;
   }
-  /* An overlay adds rows and hides others, so its page says nothing about the stored matches. */
-  const bool has_all = page->rows_n < s->limit && s->offset == 0 && s->after.n == 0 && r->overlay == NULL;
-  if (verdict == CHECK_PASSES)
-    verdict =
-        change_check_finish(result->guard, r->view, result->read->collection, has_all, budget, &r->error);
-  result->guard_verdict = verdict;
-  if (verdict == CHECK_REFUSES) r->has_failed = true;
-  return verdict == CHECK_PASSES;
+  return true;
 }
 
 static bool write_page(struct read_result *result, struct reading *r, const struct exchange *x,
                        size_t *budget) {
   const struct list_parameters *listing = result->read->listing;
   struct page *page = &result->page;
-  if (!page_find(page, r, x, budget) || !guard_rows(result, r, budget)) return false;
+  if (!page_find(page, r, x, budget) || !guard_rows(result, r, x, budget)) return false;
   if (!explain_prepare(x, r, &page->scan, listing->explains, budget)) return false;
   if (result->read->only_counts) page->rows_n = 0;
   if (listing->explains) return write_plan(result->read, r, x, &page->scan.report, page->rows_n, budget);

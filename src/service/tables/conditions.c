@@ -82,7 +82,7 @@ size_t leaf_time_bytes(const struct schema *schema, const struct leaf *leaf) {
 
 /* ---- Values ---- */
 
-/* A year, a month or a day sorts just before its first moment. That is what lt and gte need. */
+/* A range takes a year, a month or a day for its bound (filter/bound.h). The stored times are in UTC. */
 static bool is_period(struct slice text) {
   return text.n <= DATE_BYTES && time_begins_stored(text, TIME_BYTES);
 }
@@ -91,7 +91,7 @@ static bool text_fits(const struct condition *c, struct slice text, unsigned kin
   char converted[TIME_BYTES + 1];
   if ((kinds & KIND_TEXT) != 0) return true;
   if ((kinds & KIND_STRING) == 0) return false;
-  if ((c->op == OPERATOR_LT || c->op == OPERATOR_GTE) && is_period(text)) return true;
+  if (condition_is_comparison(c) && is_period(text)) return true;
   return (kinds & KIND_TIME) != 0 ? time_convert(text, converted) > 0 : time_is_date(text);
 }
 
@@ -174,16 +174,11 @@ static bool text_is_possible(const struct schema *schema, const struct leaf *lea
   return (equated->kinds & KIND_STRING) != 0 && field_type_allows(schema, equated, JSON_STRING, text);
 }
 
-/* Null in these operators also stands for a missing field, so it means something where no null is stored. */
-static bool excludes_missing(const struct condition *c) {
-  return strcmp(name_of(c), "ne") == 0 || strcmp(name_of(c), "notIn") == 0;
-}
-
 /* Like operand_fits(), but also with the listed values and the form of times. */
 static bool operand_is_possible(const struct schema *schema, const struct leaf *leaf, const struct operand *o,
                                 unsigned kinds) {
-  if (o->type == JSON_NULL)
-    return excludes_missing(leaf->condition) || operand_fits(leaf->condition, o, kinds);
+  /* In ne and notIn, null also stands for a missing field, so it means something where no null is stored. */
+  if (o->type == JSON_NULL && leaf->condition->op == OPERATOR_EQ) return true;
   if (o->type != JSON_STRING && (kinds >> o->type & 1) != 0) {
     const struct field_type *equated = equated_type(schema, leaf);
     if (equated == NULL || field_type_allows(schema, equated, o->type, o->scalar)) return true;
@@ -204,13 +199,10 @@ static void append_twin(const struct schema *schema, const struct leaf *leaf, co
   struct operand other = {.text = o->text, .scalar = text, .type = JSON_STRING, .is_text = !o->is_text};
   if (o->is_text) {
     if (!json_check(text, seed, &syntax) || json_type(text) >= JSON_STRING) return;
+    if (json_type(text) == JSON_NULL) return;
     other.type = json_type(text);
   }
-  /* The clients' pair for null fits every text field, whatever its `enum` says. */
-  const bool fits = slice_is(text, "null")
-                        ? (kinds & KIND_TEXT) != 0 || operand_fits(leaf->condition, &other, kinds)
-                        : operand_is_possible(schema, leaf, &other, kinds);
-  if (!fits) return;
+  if (!operand_is_possible(schema, leaf, &other, kinds)) return;
   if (other.is_text)
     name_quote(text, twin);
   else
@@ -267,10 +259,8 @@ static void advise_on_time(const struct condition *c, struct slice text, unsigne
   if (range_error != NULL)
     bytes_printf(out, "Correct the filter's value: %s.", range_error);
   else if (is_period(text) && use_of(c) != USE_CONTAINED)
-    bytes_printf(
-        out,
-        "\"%.*s\" is a period. For values before it use lt, from its start on gte, and within it prefix.",
-        (int)text.n, text.at);
+    bytes_printf(out, "\"%.*s\" is a period. For the values within it, use prefix, or a range.", (int)text.n,
+                 text.at);
   else if ((kinds & KIND_DATE) != 0)
     bytes_append_string(out, "Write a date such as \"" DATE_EXAMPLE "\".");
   else
@@ -296,11 +286,9 @@ static void advise(const struct leaf *leaf, const struct operand *o, unsigned ki
   const struct slice text = slice_of_bytes(&o->text);
   const bool is_contained = use_of(c) == USE_CONTAINED;
   const unsigned scalars = kinds & (KIND_BOOLEAN | KIND_NUMBER | KIND_STRING);
-  /* Null or an array suggests that another operator was meant. Otherwise the advice names a value that would
+  /* An array suggests that another operator was meant. Otherwise the advice names a value that would
    * fit, or, if no scalar does, another path or operator. */
-  if (o->type == JSON_NULL && !is_contained) {
-    bytes_append_string(out, "To test for null or a missing field, use isNull.");
-  } else if (o->type == JSON_ARRAY) {
+  if (o->type == JSON_ARRAY) {
     bytes_append_string(out, "For several values, use in or notIn.");
   } else if ((kinds & KIND_STRING) != 0 && (kinds & KIND_TEXT) == 0) {
     /* The only strings that fit are times or dates. */

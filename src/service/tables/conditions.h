@@ -1,8 +1,7 @@
 /* Decides whether a condition of a filter fits a strict schema: its path, its operator and its values.
  *
- * The clients send a number or a boolean together with its text, in one list or in two conditions. Those of
- * 0.10.0 test for null with a second condition on "null". Such *twins* are one value, which must fit in one
- * of its readings.
+ * The clients send a number or a boolean together with its text, in one list or in two conditions. Such
+ * *twins* are one value, which must fit in one of its readings.
  *
  * A value that `enum` or `const` rule out is refused, and so is a text that no time or date can have. For
  * that, the schema must come from schema_for_filters(), whose field types list the booleans, numbers and

@@ -3,7 +3,7 @@
  *
  *   filtered_writes.c  the endpoint, and the job's loop
  *   change_claim.c     a claim's attempts, and its replay
- *   change_checking.c  checks the matches before the first write
+ *   change_checking.c  checks the matches before the first write, and tries the patch on them
  *   change_batch.c     waits and failures; proposes a batch, and counts its outcomes
  *   change_progress.c  stores how far a change with an idempotency key has come, and continues from there
  *   change_replay.c    finds the documents of its earlier attempts in the log
@@ -49,6 +49,7 @@ struct change_job {
   uint64_t lasts_ms;                 /* the time to live that the request asks for */
   uint64_t limit;                    /* UINT64_MAX for limit=all */
   bool is_claim;
+  bool is_dry_run;
 
   enum phase phase;
   enum awaited awaited;
@@ -59,9 +60,10 @@ struct change_job {
   uint64_t schema_index; /* the applied index at the last look at the schema */
   bool was_bound_again;  /* earlier matches may no longer match, even if they are unchanged */
 
-  struct change_check *check; /* owned; NULL outside of PHASE_CHECKING */
-  bool has_unchecked_match;   /* the check has not finished with the scan's latest match */
-  uint64_t checked_revision;  /* no version of a document up to this revision matches by accident */
+  struct checking *checking; /* see change_checking.c; owned; NULL outside of PHASE_CHECKING */
+  uint64_t checked_revision; /* no version of a document up to this revision matches by accident */
+  uint64_t failed_n;         /* the matches on which the check has tried the patch in vain */
+  struct bytes failures;     /* the problems of the first of them, as the elements of an array; owned */
 
   struct keyed_change key;  /* all zero for a claim and for a dry run */
   bool continues_attempt;   /* an earlier attempt with this key has begun the change */
@@ -75,8 +77,6 @@ struct change_job {
   struct claim_permit permit;
   unsigned attempts, waits;   /* races that the claim has lost, and its waits for pending writes */
   bool has_skipped;           /* this attempt has skipped a match that has a pending write */
-  bool has_skipped_ambiguity; /* this attempt has skipped a document that matches by accident */
-  bool stops_at_ambiguity;    /* such a document ends the claim with an error */
   struct store_result replay; /* the outcome of the original request with this idempotency key */
 
   struct replay_search *search; /* finds its documents, except a worker's claim; owned, or NULL */
@@ -141,8 +141,12 @@ enum api_action claim_handle_no_match(struct exchange *, struct change_job *);
 
 /* ---- change_checking.c ---- */
 
-/* Takes a step of PHASE_CHECKING. */
+/* Returns true if a change that has not begun needs PHASE_CHECKING. The second function takes its steps. */
+bool change_needs_check(const struct exchange *, const struct change_job *);
 enum api_action change_check_step(struct exchange *, struct change_job *, size_t *budget);
+size_t change_checking_memory_bytes(const struct change_job *);
+/* Frees the check, if there is one. Call it before its view is freed. */
+void change_close_checking(struct change_job *);
 
 /* ---- change_batch.c ---- */
 
@@ -215,11 +219,19 @@ enum api_action change_write_response(struct exchange *, struct change_job *, si
 
 /* ---- change_scan.c ---- */
 
+/* Returns true if a scan leaves its matches in `matches`, and is closed before they become candidates. */
+bool change_collects_matches(const struct change_job *);
+/* Returns true if the scan must count its matches, since a sorted change with too many is refused. The second
+ * function takes such a scan at its first match, and returns false if it has responded. */
+bool change_may_sort_too_many(const struct change_job *);
+bool change_require_sortable(struct exchange *, const struct change_job *);
 /* Takes one step towards the next match, which becomes a candidate at once or waits in `matches`. It opens a
  * scan if none is open. */
 enum api_action change_scan_step(struct exchange *, struct change_job *, size_t *budget);
 /* Makes a candidate of the first of `matches`. */
 void change_take_collected_match(struct exchange *, struct change_job *, size_t *budget);
+/* Gives the writer a match on which it only tries the patch. */
+void change_add_trial(struct exchange *, struct change_job *, const struct store_record *);
 /* Makes a candidate of a document that has matched in an earlier attempt. */
 void change_add_leftover(struct exchange *, struct change_job *, const struct store_record *, size_t *budget);
 /* Gives the next candidate the current version of the document that has matched, or drops it. */

@@ -137,6 +137,7 @@ enum api_action change_propose(struct exchange *x, struct change_job *c) {
   const struct write *first = &w->writes[0];
   struct error error;
   assert(c->is_current || c->is_claim);
+  assert(!c->is_dry_run || change_is_delete(c)); /* that of a patch ends with its check */
   assert(c->progress->changed_n + w->n <= c->limit);
 
   /* The writer proposes the one write of a claim by itself, whether it stores or deletes. */
@@ -153,7 +154,7 @@ enum api_action change_propose(struct exchange *x, struct change_job *c) {
   }
 
   /* A delete of parents needs its actions first, and a dry run only counts. bulk_delete.h does both. */
-  if ((change_is_delete(c) && c->deletion.is_dry_run) || change_deletes_parents(x, c)) {
+  if (c->is_dry_run || change_deletes_parents(x, c)) {
     if (change_lacks_room_for_view(x, c))
       change_suspend_scan(x->replica, c); /* it may wait for other deletes */
     bulk_delete_begin_entry(&c->deletion, w);

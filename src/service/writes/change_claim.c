@@ -5,8 +5,8 @@
  * that succeeds needs no read, because its condition is checked in the log. Any other response, and any
  * larger change, comes after a linearizable read.
  *
- * A claim also skips documents that match only by accident, so that one odd job does not block a queue. If
- * nothing else matches, it starts again, and stops at the first of them as a larger change does.
+ * A claim pays for no check of all matches. It is refused if the document that it would take matches only by
+ * accident.
  *
  * A worker must not take up a job that another worker has claimed since. So the replay of a patch needs the
  * document to be unchanged. No workers compete for a deleted document, or with a filter that names one id.
@@ -109,7 +109,7 @@ static bool was_lost_race(const struct store_result *first, const void *context)
 enum api_action claim_begin_attempt(struct exchange *x, struct change_job *c) {
   change_discard_candidates(x->replica, c);
   c->phase = PHASE_BINDING;
-  c->is_exhausted = c->has_skipped = c->has_skipped_ambiguity = false;
+  c->is_exhausted = c->has_skipped = false;
   c->after.n = 0;
 
   idempotency_rekey_after_conflict(x, was_lost_race, NULL);
@@ -154,12 +154,6 @@ enum api_action claim_handle_no_match(struct exchange *x, struct change_job *c) 
   if (c->has_skipped) {
     c->waits++;
     return change_await(x, c, AWAITED_ENTRY);
-  }
-
-  /* Only accidental matches are left. The next attempt reports the first of them as an error. */
-  if (c->has_skipped_ambiguity) {
-    c->stops_at_ambiguity = true;
-    return claim_begin_attempt(x, c);
   }
   return change_begin_response(x, c);
 }

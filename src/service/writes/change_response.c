@@ -90,6 +90,11 @@ enum api_action change_respond_error(struct exchange *x, const struct change_job
 
   if (document != NULL) field_string(&body, "id", store_record_id(document));
   field_u64(&body, "changed", changed_n);
+  if (c->failed_n > 0) {
+    field_u64(&body, "failed", c->failed_n);
+    field_open_nested(&body, "failures", "[");
+    bytes_printf(&body, "%.*s]", (int)c->failures.n, (const char *)c->failures.data);
+  }
   x->response.is_half_done = has_effect;
   response_begin_problem(&x->response, problem);
   if (c->replay.replayed) http_response_header(x->response.out, "Idempotency-Replayed", slice_of("true"));
@@ -112,6 +117,7 @@ enum api_action change_begin_response(struct exchange *x, struct change_job *c) 
   bytes_append_string(&c->body, "{");
   field_u64(&c->body, "changed", c->progress->changed_n);
   bulk_delete_append_fields(&c->deletion, &c->body);
+  if (c->is_dry_run && !change_is_delete(c)) field_bool(&c->body, "dry_run", true);
 
   /* The response lists all changed documents or none. A change with a high limit has not kept them, and a
    * retry may no longer find those of the earlier attempts. */

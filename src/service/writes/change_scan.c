@@ -64,6 +64,14 @@ static void add_candidate(struct exchange *x, struct change_job *c, const struct
   change_update_candidate(x, c, match->revision, budget);
 }
 
+void change_add_trial(struct exchange *x, struct change_job *c, const struct store_record *match) {
+  assert(c->writer.only_tries && c->writer.n == 0);
+  add_write(x, c, match, 0);
+  /* The record is constant, apart from its count of references. */
+  writer_next(&c->writer)->base = store_record_ref((struct store_record *)(uintptr_t)match);
+  c->writer.stage = STAGE_HAS_BASE;
+}
+
 /* It lies before the position, so it gets no number. No revision is 0, so its filter is evaluated again. */
 void change_add_leftover(struct exchange *x, struct change_job *c, const struct store_record *document,
                          size_t *budget) {
@@ -135,7 +143,7 @@ void change_pause_scan(struct replica *replica, struct change_job *c) {
 
 bool change_lacks_room_for_view(const struct exchange *x, const struct change_job *c) {
   /* A dry run writes nothing, and a claim only one document. */
-  if (c->deletion.is_dry_run || c->is_claim) return false;
+  if (c->is_dry_run || c->is_claim) return false;
   /* A sorted patch needs its view to the end; a sorted deletion can start again. */
   if (change_sorts_by_fields(c) && !change_is_delete(c)) return false;
 
@@ -150,7 +158,7 @@ bool change_lacks_room_for_view(const struct exchange *x, const struct change_jo
 /* While a view lives, each write copies leaves of all indexes. So an unsorted change of all matches takes
  * them out of its view, and frees the view before it writes them. With a limit, it could collect too many.
  * But in serial order, each further scan may cost a pass over the collection. */
-static bool collects_matches(const struct change_job *c) {
+bool change_collects_matches(const struct change_job *c) {
   if (c->selection->has_serial_order) return !c->is_claim;
   return c->limit == UINT64_MAX && c->selection->query.keys_n == 0;
 }
@@ -165,15 +173,24 @@ static uint64_t matches_wanted(const struct exchange *x, const struct change_job
   return n < max ? n : max;
 }
 
+bool change_may_sort_too_many(const struct change_job *c) {
+  return change_sorts_by_fields(c) && c->limit > SELECTION_SORTED_MAX && c->progress->changed_n == 0;
+}
+
+bool change_require_sortable(struct exchange *x, const struct change_job *c) {
+  const struct scan_report *report = &c->scan.report;
+  if (report->given > 1 || !report->goal.counts || report->total <= SELECTION_SORTED_MAX) return true;
+  return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                        "Nothing was changed: %" PRIu64 " documents match, and a sorted change can have at "
+                        "most %d. Leave out sort, or use a lower limit.",
+                        report->total, SELECTION_SORTED_MAX);
+}
+
 /* Opens the scan. An open scan in the order of ids continues on a new view, so that the old versions of the
  * changed documents are freed. Any other cannot: a patch may move a document ahead of the scan. */
 static void open_scan(struct exchange *x, struct change_job *c) {
   const struct store *store = replica_store(x->replica);
-
-  /* A sorted change with too many matches is refused before its first write, so the scan counts them. */
-  const bool may_sort_too_many =
-      change_sorts_by_fields(c) && c->limit > SELECTION_SORTED_MAX && c->progress->changed_n == 0;
-  struct scan_goal goal = {.first = matches_wanted(x, c), .counts = may_sort_too_many};
+  struct scan_goal goal = {.first = matches_wanted(x, c), .counts = change_may_sort_too_many(c)};
 
   /* A view that will not outlive a batch need not give more than one. */
   if (change_lacks_room_for_view(x, c) && !c->selection->has_serial_order)
@@ -194,16 +211,10 @@ static void open_scan(struct exchange *x, struct change_job *c) {
 
 /* Takes the match that the scan has just found. */
 static enum api_action take_match(struct exchange *x, struct change_job *c, size_t *budget) {
-  /* The scan has a total only if open_scan() has asked for one, which it does before any write. */
-  if (c->scan.report.given == 1 && c->scan.report.total > SELECTION_SORTED_MAX)
-    return respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
-                           "Nothing was changed: %" PRIu64
-                           " documents match, and a sorted change can have at "
-                           "most %d. Leave out sort, or use a lower limit.",
-                           c->scan.report.total, SELECTION_SORTED_MAX);
+  if (!change_require_sortable(x, c)) return API_RESPONDED;
 
   c->view_bytes += c->scan.report.record->body_bytes;
-  if (!collects_matches(c)) {
+  if (!change_collects_matches(c)) {
     add_candidate(x, c, c->scan.report.record, budget);
     return API_WORKING;
   }
@@ -220,7 +231,7 @@ static void handle_end_of_scan(struct exchange *x, struct change_job *c) {
   c->is_exhausted = c->scan.report.given < c->scan.report.goal.first;
 
   /* Collected matches are written without the view. */
-  if (collects_matches(c)) {
+  if (change_collects_matches(c)) {
     change_suspend_scan(x->replica, c);
     return;
   }

@@ -16,6 +16,7 @@
 #include "api/preconditions.h"
 #include "api/proposals.h"
 #include "base/memory.h"
+#include "filter/ambiguity.h"
 #include "reads/binding.h"
 #include "reads/serial_order.h"
 #include "store/old_names.h"
@@ -58,13 +59,13 @@ static enum api_action match_candidate(struct exchange *x, struct change_job *c,
   if (evaluation == EVALUATION_FAILS) writer_drop_next(w);
   if (evaluation != EVALUATION_HOLDS) return API_WORKING;
 
-  /* A document that matches by accident is left out. A claim that has found no other one reports it. */
-  if (c->evaluator.ambiguity.condition != NULL && c->stops_at_ambiguity) {
+  /* A document that matches by accident refuses a claim. A larger change has passed its check, so it
+   * leaves the document out, as if that had been written after the change. */
+  if (c->evaluator.ambiguity.condition != NULL && c->is_claim) {
     change_check_refuse_match(&error, writer_next(w)->base, &c->evaluator.ambiguity);
     return refuse_candidate(x, c, &error);
   }
   if (c->evaluator.ambiguity.condition != NULL) {
-    c->has_skipped_ambiguity = true;
     writer_drop_next(w);
     return API_WORKING;
   }
@@ -137,10 +138,13 @@ static enum api_action bind_filter(struct exchange *x, struct change_job *c, siz
   if (bound == SCHEMA_INVALID || !keeps_its_names(x, c, &error))
     return c->is_claim ? refuse_candidate(x, c, &error) : change_fail(x, c, NULL, &error);
 
-  /* A claim pays for no second scan, and a change that has begun was checked before. */
-  const bool is_checked =
-      c->selection->query.ambiguities != 0 && !c->is_claim && !c->was_bound_again && !c->continues_attempt;
-  c->phase = is_checked ? PHASE_CHECKING : PHASE_CHANGING;
+  /* A change that has begun was checked before. */
+  if (!c->was_bound_again && !c->continues_attempt && change_needs_check(x, c)) {
+    c->phase = PHASE_CHECKING;
+    return API_WORKING;
+  }
+  query_drop_ambiguities(&ensure_list_parameters(x)->selection.query, NULL, AMBIGUITIES_OF_COLLECTIONS);
+  c->phase = PHASE_CHANGING;
   return API_WORKING;
 }
 
@@ -172,7 +176,7 @@ static enum api_action bind_again(struct exchange *x, struct change_job *c) {
 /* Returns true if the collected matches come next, still match, and need no actions of references. */
 static bool may_take_large_entry(const struct exchange *x, const struct change_job *c) {
   if (!change_is_delete(c) || c->limit != UINT64_MAX || c->is_scanning || c->writer.n > 0) return false;
-  return !c->was_bound_again && !c->deletion.is_dry_run && !change_deletes_parents(x, c);
+  return !c->was_bound_again && !c->is_dry_run && !change_deletes_parents(x, c);
 }
 
 static enum api_action delete_with_actions(struct exchange *x, struct change_job *c, size_t *budget) {
@@ -183,7 +187,7 @@ static enum api_action delete_with_actions(struct exchange *x, struct change_job
   if (verdict == INTEGRITY_WAITS) return change_await(x, c, AWAITED_ENTRY);
   if (verdict == INTEGRITY_REFUSES) return refuse_candidate(x, c, &error);
   if (verdict == INTEGRITY_GIVES_UP) return change_fail(x, c, NULL, &error);
-  if (!c->deletion.is_dry_run) return change_await_outcome(x, c);
+  if (!c->is_dry_run) return change_await_outcome(x, c);
   const size_t matches_n = bulk_delete_finish_entry(&c->deletion, x);
   for (size_t i = 0; i < matches_n; i++) change_count_document(c, &w->writes[i], w->writes[i].base);
   if (matches_n > 0) writer_restart(w);
@@ -281,7 +285,7 @@ static enum api_action change_documents(struct exchange *x, struct change_job *c
 
 /* A leader that is short of memory keeps leading while a bulk delete advances (node/leadership.c). */
 static void note_advance(const struct exchange *x, const struct change_job *c) {
-  const bool frees_memory = change_is_delete(c) && !c->is_claim && !c->deletion.is_dry_run;
+  const bool frees_memory = change_is_delete(c) && !c->is_claim && !c->is_dry_run;
   x->call->delete_advanced_ms = frees_memory && c->phase != PHASE_RESPONDING ? x->view->now_ms : 0;
 }
 
@@ -306,7 +310,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
                c->matches.capacity * c->matches.item_bytes + writer_memory_bytes(&c->writer) +
                c->writer.bytes + c->documents_bytes + c->body.capacity +
                (c->row != NULL ? sizeof *c->row : 0) + (c->is_scanning ? scan_memory_bytes(&c->scan) : 0);
-  job->bytes += bulk_delete_memory_bytes(&c->deletion) + change_check_memory_bytes(c->check);
+  job->bytes += bulk_delete_memory_bytes(&c->deletion) + change_checking_memory_bytes(c);
   job->bytes += c->key.progress.capacity + c->leftovers.capacity;
   return action;
 }
@@ -349,15 +353,15 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
 
 static void release(struct job *job) {
   struct change_job *c = CONTAINER_OF(job, struct change_job, job);
-  struct bytes *const buffers[] = {&c->collection, &c->patch,    &c->after,     &c->sorted_after,
-                                   &c->body,       &c->position, &c->leftovers, &c->notes};
+  struct bytes *const buffers[] = {&c->collection, &c->patch,     &c->after, &c->sorted_after, &c->body,
+                                   &c->position,   &c->leftovers, &c->notes, &c->failures};
   bulk_delete_close(&c->deletion, job->replica);
+  change_close_checking(c);
   change_discard_candidates(job->replica, c);
   while (c->documents_n > 0) store_record_unref(c->documents[--c->documents_n]);
   queue_close(&c->matches);
   free(c->documents);
   free(c->row);
-  change_check_free(c->check);
   evaluator_close(&c->evaluator);
   refusal_close(&c->refusal);
   keyed_change_close(&c->key);
@@ -381,7 +385,7 @@ static void note_fields(struct exchange *x, struct change_job *c) {
 enum api_action filtered_write(struct exchange *x) {
   static const struct job_type type = {step, result, release};
   const uint64_t limit = parameter_number(x, "limit", UINT64_MAX);
-  const bool claims = change_is_claim(x);
+  const bool claims = change_is_claim(x), is_dry_run = parameter_equals(x, "dry_run", "true");
   struct slice patch;
   enum json_patch_kind kind = JSON_MERGE_PATCH;
   bool is_plain = false;
@@ -393,7 +397,7 @@ enum api_action filtered_write(struct exchange *x) {
   if (!change_read_body(x, &patch, &kind, &is_plain)) return API_RESPONDED;
   if (claims && !idempotency_read_key_with_query(x)) return API_RESPONDED;
   /* A dry run has no effect, so it leaves its key unused. */
-  if (!claims && !parameter_equals(x, "dry_run", "true") && !keyed_change_read_key(x)) return API_RESPONDED;
+  if (!claims && !is_dry_run && !keyed_change_read_key(x)) return API_RESPONDED;
   if (!claims) x->call->job_kind = JOB_CHANGE;
 
   struct change_job *c = memory_zalloc(sizeof *c);
@@ -414,11 +418,13 @@ enum api_action filtered_write(struct exchange *x) {
   if (claims) names_skip_unknown_time(x);
   c->names_index = names_index_of(x, replica_last_proposal(x->replica));
   c->deletion.allows_parts = change_is_delete(c) && parameter_equals(x, "atomic", "false");
-  c->deletion.is_dry_run = change_is_delete(c) && parameter_equals(x, "dry_run", "true");
+  c->is_dry_run = is_dry_run;
+  c->deletion.is_dry_run = change_is_delete(c) && is_dry_run;
   c->matches = QUEUE_OF(struct store_record *);
   if (!claims && idempotency_get_key_and_hash(x->call) != NULL) change_use_key(c);
-  /* Even the minimal response to a claim needs its document, for the headers. */
-  if (claims || (limit <= CHANGE_LISTED_MAX && !x->call->minimal))
+  /* Even the minimal response to a claim needs its document, for the headers. A dry run makes no
+   * patched documents. */
+  if (claims || (limit <= CHANGE_LISTED_MAX && !x->call->minimal && (!is_dry_run || change_is_delete(c))))
     c->documents = memory_alloc((size_t)limit * sizeof(struct store_record *));
   c->writer.logs_deleted_documents = c->documents != NULL && !x->call->minimal &&
                                      idempotency_get_key_and_hash(x->call) != NULL &&

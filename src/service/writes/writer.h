@@ -76,8 +76,9 @@ struct bulk_writer {
   bool logs_deleted_documents;         /* set by the caller, if a replay of the request is to show them */
   bool has_one_patch;                  /* set by the caller, if all writes have the same */
   const struct new_fields *new_fields; /* set by a filling; not owned */
-  bool spans_entries;                  /* set by the caller */
-  bool is_by_key; /* set by an import by key: no two writes have one document, and see WRITER_UNCHANGED */
+  bool only_tries;    /* set by the caller: a write that passes its schema is dropped, and joins no batch */
+  bool spans_entries; /* set by the caller */
+  bool is_by_key;     /* set by an import by key: no two writes have one document, and see WRITER_UNCHANGED */
   /* The caller of a request with a key sets this (keyed_change.h). It gives the progress to the command of
    * each entry, which has the writes from `start` up to `end`. */
   void (*add_progress)(struct bulk_writer *, const struct exchange *, size_t start, size_t end,
@@ -129,6 +130,11 @@ void writer_add_copy(struct bulk_writer *, const struct write *);
 /* Gives the write another id and text. `copy` has its collection, an id of this length, and the text. The
  * write takes it over. */
 void write_take_copy(struct write *, struct bytes copy, size_t id_bytes);
+
+/* With `has_one_patch`: returns true if an earlier write has shown that the patch's values are valid in this
+ * document too. */
+bool writer_knows_values_fit(const struct bulk_writer *, const struct exchange *,
+                             const struct store_record *);
 
 /* Continues to prepare the next write. */
 enum writer_status writer_prepare(struct bulk_writer *, struct exchange *, size_t *budget, struct error *);

@@ -1,5 +1,6 @@
 #include "cmd/documents/patch_checks.h"
 
+#include "client/reply.h"
 #include "requests/output.h"
 #include "requests/schemas.h"
 #include "schema/completion.h"
@@ -46,141 +47,62 @@ bool check_patch_form(struct client *client, const char *text) {
   return true;
 }
 
-bool check_patch_size(struct client *client, const struct cluster_view *view, const char *patch) {
-  for (size_t i = 0; i < view->options_n; i++) {
-    const struct cluster_option *option = &view->options[i];
-    uint64_t limit;
-    if (strcmp(option->name, "max-document-bytes") == 0 && slice_to_u64(slice_of(option->value), &limit) &&
-        strlen(patch) > limit)
-      return client_fail(
-          client, "the patch is over the node's limit of %s bytes; split it, or raise --max-document-bytes",
-          option->value);
+/* ---- The matches ---- */
+
+/* The error names the first document itself, so this adds the others. */
+static void add_failures(struct client *client) {
+  const struct slice response = response_of(client, JSON_OBJECT), failures = field_of(response, "failures");
+  if (json_type(failures) != JSON_ARRAY) return;
+  struct bytes text = {0};
+  struct slice failure;
+  uint64_t n = 0;
+  for (struct json_cursor cursor = json_open(failures); json_next_element(&cursor, &failure); n++) {
+    if (n == 0) continue;
+    bytes_append_string(&text, n == 1 ? " It also fails for " : ", ");
+    terminal_show(field_of(failure, "id"), SIZE_MAX, &text);
   }
-  return true;
+  if (number_of(response, "failed") > n) bytes_append_string(&text, ", and more");
+  if (n > 1) client_fail(client, "%s%s.", client->error, bytes_text(&text));
+  bytes_close(&text);
 }
 
-/* ---- The fields ---- */
+enum outcome try_patch(struct client *client, const struct document_options *options, const char *patch) {
+  struct bytes path = {0}, headers = {0}, body = {0};
+  bytes_printf(&path, "/v1/collections/%s?dry_run=true&limit=all", options->arguments.at[0]);
+  if (options->keep_timestamps) bytes_append_string(&path, "&timestamps=keep");
+  add_fields_since(&headers, options->fields_since);
 
-/* Follows a patch through the field types of a schema. */
-struct field_walk {
-  const struct schema *schema;
-  struct bytes path;    /* of the current field, with dots */
-  struct slice similar; /* to the unknown field at which the walk has stopped; may be empty */
-};
-
-/* Returns the type of a field or element, or NULL if the schema lacks it. */
-static const struct field_type *enter(struct field_walk *walk, const struct field_type *parent,
-                                      struct slice name) {
-  if (walk->path.n > 0) bytes_append_string(&walk->path, ".");
-  bytes_append_slice(&walk->path, name);
-  uint64_t index;
-  const bool is_end = slice_is(name, "-") && (parent->kinds & KIND_ARRAY) != 0;
-  const struct json_step step = {is_end ? slice_of("*") : name,
-                                 slice_to_u64(name, &index) ? (size_t)index : SIZE_MAX};
-  const struct field_type *type = field_type_of_step(walk->schema, parent, &step, is_end);
-  if (type->kinds != 0) return type;
-  walk->similar = field_type_nearest_field(walk->schema, parent, name);
-  return NULL;
-}
-
-static bool has_fields_of_value(struct field_walk *walk, const struct field_type *parent,
-                                struct slice object) {
-  if (json_type(object) != JSON_OBJECT) return true;
-  const size_t parent_n = walk->path.n;
-  struct bytes name = {0};
-  struct slice quoted, value;
-  bool has_all = true;
-  for (struct json_cursor fields = json_open(object);
-       has_all && json_next_member(&fields, &quoted, &value);) {
-    if (slice_is(quoted, JSON_MERGE_ELEMENTS)) continue;
-    walk->path.n = parent_n;
-    name.n = 0;
-    json_decode(quoted, &name);
-    const struct field_type *type = enter(walk, parent, slice_of_bytes(&name));
-    has_all = type != NULL && has_fields_of_value(walk, type, value);
+  /* A filter in JSON may be too long for a URL. */
+  struct document_options in_url = *options;
+  for (size_t i = 0; i < options->where.n; i++) {
+    if (!is_json_filter(options->where.at[i])) continue;
+    bytes_printf(&body, "{\"filter\":%s,\"patch\":%s}", options->where.at[i], patch);
+    bytes_append_string(&path, "&filter=body");
+    in_url.where.at[i] = in_url.where.at[--in_url.where.n];
+    break;
   }
-  bytes_close(&name);
-  return has_all;
-}
+  add_selection(&path, &in_url);
 
-static bool is_operation(struct slice operation, const char *quoted_name) {
-  struct slice name;
-  return find_field(operation, "op", &name) && slice_is(name, quoted_name);
-}
-
-static bool has_fields_of_operation(struct field_walk *walk, struct slice operation) {
-  struct slice quoted, value;
-  if (is_operation(operation, "\"test\"") || is_operation(operation, "\"remove\"") ||
-      !find_field(operation, "path", &quoted))
-    return true;
-  struct bytes pointer = {0};
-  struct json_paths paths = {0};
-  bool has_all = true;
-  output_append_value(quoted, &pointer);
-  walk->path.n = 0;
-  if (json_paths_add(&paths, slice_of_bytes(&pointer)) == NULL) {
-    const struct field_type *type = schema_document_type(walk->schema);
-    for (size_t i = 0; type != NULL && i < paths.paths[0].n; i++)
-      type = enter(walk, type, paths.paths[0].steps[i].name);
-    const bool sets_value = is_operation(operation, "\"add\"") || is_operation(operation, "\"replace\"");
-    has_all = type != NULL;
-    if (has_all && sets_value && find_field(operation, "value", &value))
-      has_all = has_fields_of_value(walk, type, value);
-  }
-  json_paths_close(&paths);
-  bytes_close(&pointer);
-  return has_all;
-}
-
-/* Only the result of a JSON patch must fit the schema. So an unknown field passes if a later operation may
- * take it away, as when two fields are swapped through a third. */
-static bool has_fields_of_patch(struct field_walk *walk, struct slice patch) {
-  if (json_type(patch) != JSON_ARRAY)
-    return has_fields_of_value(walk, schema_document_type(walk->schema), patch);
-  bool has_all = true;
-  struct slice operation;
-  for (struct json_cursor operations = json_open(patch); json_next_element(&operations, &operation);)
-    if (has_all || is_operation(operation, "\"move\"") || is_operation(operation, "\"remove\""))
-      has_all = has_fields_of_operation(walk, operation);
-  return has_all;
-}
-
-bool check_patch_fields(struct client *client, const struct document_options *options, const char *patch) {
-  const char *collection = options->arguments.at[0];
-  if (request_schema(client, collection, options->timeout_ms, "GET", "", NULL) != OUTCOME_DONE) return true;
-  const struct slice text = response_of(client, JSON_OBJECT);
-  if (json_type(text) != JSON_OBJECT) return true;
-  struct schema *schema =
-      client->reply.is_extended_table ? schema_new_extended_table(text) : schema_new_strict(text);
-  struct field_walk walk = {.schema = schema};
-  const bool is_valid = schema_compile(schema, &(size_t){SIZE_MAX}) != SCHEMA_VALID ||
-                        has_fields_of_patch(&walk, json_trim(slice_of(patch)));
-  if (!is_valid) {
-    struct bytes advice = {0};
-    struct old_name old;
-    const bool is_renamed = schema_find_old_name(schema, slice_of_bytes(&walk.path), &old) && old.is_renamed;
-    if (is_renamed)
-      bytes_printf(&advice, "it was renamed to %.*s", (int)old.new_name.n, old.new_name.at);
-    else if (walk.similar.n > 0)
-      bytes_printf(&advice, "did you mean %.*s?", (int)walk.similar.n, walk.similar.at);
-    else
-      bytes_append_string(&advice, "check its spelling.");
-    if (!is_renamed)
-      bytes_printf(&advice,
-                   " To add the field, save the output of 'coracle schema %s' in a file, add it to "
-                   "\"properties\", and run 'coracle schema %s --set FILE%s'",
-                   collection, collection, client->reply.is_table ? " --fill" : "");
-    client_fail(client,
-                "nothing was changed: the patch names the field %s, which the schema of %s does not list; %s",
-                bytes_text(&walk.path), collection, bytes_text(&advice));
-    bytes_close(&advice);
-  }
-  bytes_close(&walk.path);
-  schema_release(schema);
-  return is_valid;
+  const struct http_client_call call = {.method = "PATCH",
+                                        .url = bytes_text(&path),
+                                        .json = body.n > 0 ? bytes_text(&body) : patch,
+                                        .headers = bytes_text(&headers)};
+  bool was_interrupted = false;
+  enum outcome outcome = retry_long_request(client, call, options->timeout_ms, &was_interrupted);
+  if (outcome != OUTCOME_DONE) add_failures(client);
+  if (outcome != OUTCOME_DONE && is_conflict(&client->reply)) outcome = OUTCOME_CONFLICT;
+  bytes_close(&path);
+  bytes_close(&headers);
+  bytes_close(&body);
+  return outcome;
 }
 
 /* ---- Moves ---- */
+
+static bool is_move(struct slice operation) {
+  struct slice name;
+  return find_field(operation, "op", &name) && slice_is(name, "\"move\"");
+}
 
 /* Returns the collection's table, compiled, or NULL. A failed request only costs the warning. */
 static struct schema *fetch_table(struct client *client, const char *collection) {
@@ -234,8 +156,7 @@ void warn_of_returning_defaults(struct client *client, const struct document_opt
   struct slice operation, from;
   if (json_type(patch) != JSON_ARRAY) return;
   for (struct json_cursor operations = json_open(patch); json_next_element(&operations, &operation);) {
-    if (!is_operation(operation, "\"move\"") || !find_field(operation, "from", &from) ||
-        is_set_later(operations, from))
+    if (!is_move(operation) || !find_field(operation, "from", &from) || is_set_later(operations, from))
       continue;
     if (table == NULL) table = fetch_table(client, options->arguments.at[0]);
     if (table == NULL) return;

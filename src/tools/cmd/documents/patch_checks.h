@@ -1,20 +1,13 @@
-/* Finds the mistakes of a patch that would fail on every document. A node finds them only when it applies the
- * patch, which is too late for a dry run or the question.
- *
- * The patch is valid JSON. Each function returns false after it has set client->error. */
+/* Finds the mistakes of a patch before a command asks or writes. The patch is valid JSON. */
 #ifndef CORACLE_CMD_DOCUMENTS_PATCH_CHECKS_H
 #define CORACLE_CMD_DOCUMENTS_PATCH_CHECKS_H
 
-#include "client/cluster_view.h"
 #include "requests/command.h"
 
-/* Checks that it is a merge patch or a JSON patch. Sends no request. */
+/* Checks that it is a merge patch or a JSON patch, and sets client->error otherwise. Sends no request. */
 bool check_patch_form(struct client *, const char *patch);
-/* Checks it against the node's --max-document-bytes. */
-bool check_patch_size(struct client *, const struct cluster_view *, const char *patch);
-/* Checks that the collection's schema, which must be strict, has the fields that the patch sets. The patch
- * has passed check_patch_form(). If the schema cannot be read, the patch passes. */
-bool check_patch_fields(struct client *, const struct document_options *, const char *patch);
+/* Has the node try it on all documents that the options select. */
+enum outcome try_patch(struct client *, const struct document_options *, const char *patch);
 
 /* Warns if the patch moves a value out of a field that a table then fills again. This never fails. */
 void warn_of_returning_defaults(struct client *, const struct document_options *, const char *patch);

@@ -18,7 +18,6 @@ struct bulk_plan {
 
 struct undo_outlook {
   bool has_forecast;          /* the node has given one, so the token may write the collection */
-  bool is_strict;             /* the forecast has named a strict schema or a table */
   bool is_referenced;         /* it has said that references lead to the collection */
   bool has_hidden_references; /* some come from collections that the token may not see */
   bool is_impossible;         /* there will be no undo */

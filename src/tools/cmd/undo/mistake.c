@@ -138,6 +138,8 @@ static bool read_filter(const char *text, const uint8_t *seed, struct query *que
    * refused now. A match by accident shows only when a document is tested. */
   query_finish(query, seed);
   query_mark_ambiguities(query, (struct slice){0});
+  /* The filter only narrows a mistake down, so it may take any version that lacks a field. */
+  query_drop_ambiguities(query, NULL, AMBIGUITIES_OF_MISSING_FIELDS | AMBIGUITIES_OF_COLLECTIONS);
   return !query_has_mistaken_value(query, why);
 }
 

@@ -9,8 +9,8 @@
 // transaction has an idempotency key. So every document is changed once, whichever node dies. The matches of a ranked
 // search or of a parent's name go in transactions too, because a change by filter refuses `match` and `$has`.
 //
-// A node refuses a change whose filter selects too much. It cannot see the filter behind a transaction, so the console
-// asks for that check before the first one.
+// A node refuses a change whose filter selects too much, or whose patch fails on a match. But it checks each request by
+// itself, and cannot see the filter behind a transaction. So the console first asks for a dry run of all parts.
 //
 // A condition protects a row only from its own write, and references reach it from other rows. So a delete whose
 // cascade may take chosen rows also checks all that it has yet to delete. And a delete that sets references to null
@@ -24,8 +24,8 @@ import { stepsOf, valueAt } from '../shared/fields.js';
 import { pointerTo, read } from '../shared/json.js';
 import { askList, filterFor, firstForFilter, rowsOf } from '../shared/list.js';
 import { here } from '../shared/nodes.js';
-import { ask, askText, newKey, pathOf, Problem, write } from '../shared/request.js';
-import { queryText, valueOf } from '../shared/route.js';
+import { ask, newKey, pathOf, Problem, write } from '../shared/request.js';
+import { queryText } from '../shared/route.js';
 import { isOnlyForLists } from '../shared/search.js';
 import { written } from '../shared/written.js';
 
@@ -34,7 +34,6 @@ import { written } from '../shared/written.js';
 const OPERATIONS_MAX = 128; // of a transaction
 const CHECKS_MAX = 1000; // of a transaction
 const LISTED_MAX = 1000; // documents of a page
-const GUARDED_MAX = 2000; // documents of a guarded read, whose filter may name their ids
 const FILTER_IDS_MAX = 10000; // of a change by filter
 const FILTER_IDS_LENGTH_MAX = 250000; // their characters, which fit a filter's 1 MiB in any script
 const TRIES_MAX = 8; // for a document that others keep changing
@@ -62,7 +61,7 @@ export function curlByFilter(collection, filters, limit, edit) {
 }
 
 /** Sends a change by filter once. @param {string} collection @param {Pairs} filters @param {string[]} ids as JSON
- * @param {Edit} edit @param {{change: WholeChange, fieldsSince?: number}} request
+ * @param {Edit} edit @param {{change?: WholeChange, fieldsSince?: number}} request
  * @returns {Promise<{changed: number, headers: Headers}>} */
 async function changeByFilter(collection, filters, ids, edit, request) {
   const { path, method } = requestByFilter(collection, [...filters, ['filter', 'body']], 'all', edit);
@@ -121,28 +120,22 @@ export async function allMatches(collection, filters, fieldsSince, isWhole = fal
   return rowsOf(`[${text.trim().replaceAll('\n', ',')}]`);
 }
 
-/** Throws if a node would refuse this change by filter.
- * @param {string} collection @param {Pairs} filters @param {Edit} edit @param {number | undefined} fieldsSince
- * @param {Row[]} [rows] all matches, if the filters have `match` or `$has`; their ids stand in for those */
-async function checkAsChange(collection, filters, { json }, fieldsSince, rows) {
-  const where = filters.filter(([name]) => name.includes(':')).map((pair) => pair.join('='));
-  const q = valueOf(filters, 'q');
-  if (where.length === 0 && q === undefined) return;
-  const shared = JSON.stringify({ path: collection, where, q, limit: GUARDED_MAX, count: false, fields: 'id' });
-  /** Returns the cursor of the next page. @param {string} more fields of the read */
-  const check = async (more) => {
-    const body = `{"reads":[${shared.slice(0, -1)},"guard":${json ?? '"delete"'},${more}}]}`;
-    const request = { method: 'POST', body, headers: { 'Content-Type': 'application/json' }, fieldsSince };
-    return JSON.parse((await askText('/v1/reads', request)).text).results[0].next;
-  };
-  if (rows) {
-    for (let n = 0; n < rows.length; n += GUARDED_MAX)
-      await check(`"filter":{"id":{"in":[${filterFor(rows.slice(n, n + GUARDED_MAX))[1]}]}}`);
-    return;
+/** Returns the ids from a position on that fit into one request. @param {string[]} ids @param {number} from */
+function partOf(ids, from) {
+  let length = 0;
+  return ids.slice(from, from + FILTER_IDS_MAX).filter((id) => (length += id.length + 1) <= FILTER_IDS_LENGTH_MAX);
+}
+
+/** Throws if a node would refuse to change these documents. Their ids stand in for `match` and `$has`.
+ * @param {string} collection @param {Pairs} filters @param {string[]} ids as JSON @param {Edit} edit
+ * @param {number | undefined} fieldsSince */
+async function tryChange(collection, filters, ids, edit, fieldsSince) {
+  /** @type {Pairs} */
+  const query = [...filters.filter(([name]) => name.includes(':') || name === 'q'), ['dry_run', 'true']];
+  for (let sent = 0, part; sent < ids.length; sent += part.length) {
+    part = partOf(ids, sent);
+    await changeByFilter(collection, query, part, edit, { fieldsSince });
   }
-  let after = null;
-  do after = await check(`"after":${JSON.stringify(after)}`);
-  while (after !== null);
 }
 
 /** @param {Row} row @param {Reference} reference */
@@ -199,13 +192,9 @@ export class FilterRequests {
   /** @param {Edit} edit */
   async step(edit) {
     const { collection, filters, request } = this;
-    let length = 0;
-    const ids = this.ids
-      .slice(this.sent, this.sent + FILTER_IDS_MAX)
-      .filter((id) => (length += id.length + 1) <= FILTER_IDS_LENGTH_MAX);
-    // A node checks only the documents of one request, and would refuse a later one after the first has written.
+    const ids = partOf(this.ids, this.sent);
     const isFirstOfSeveral = this.sent === 0 && ids.length < this.ids.length;
-    if (isFirstOfSeveral) await checkAsChange(collection, filters, edit, request.fieldsSince);
+    if (isFirstOfSeveral) await tryChange(collection, filters, this.ids, edit, request.fieldsSince);
     const { changed } = await changeByFilter(collection, filters, ids, edit, request);
     this.changed += changed;
     this.sent += ids.length;
@@ -254,6 +243,8 @@ export class Transactions {
     this.finished = new Set();
     /** A chosen row has changed, and the delete of the others might take it. */
     this.isHalted = false;
+    /** The ids that need a dry run before the first write. A delete of chosen rows has nothing to try. */
+    this.untried = filters ? ids : edit.json ? this.queue.map(jsonIdOf) : [];
   }
 
   get isDone() {
@@ -262,13 +253,14 @@ export class Transactions {
   }
 
   async step() {
+    await tryChange(this.collection, this.filters ?? [], this.untried, this.edit, this.fieldsSince);
+    this.untried = [];
     if (this.queue.length > 0) return this.commit();
     if (this.contested.length > 0) {
       this.queue = (await this.list([filterFor(this.contested.slice(0, 1))])).rows;
       return void this.contested.shift();
     }
     if (this.filters && isOnlyForLists(this.filters)) return this.queueAll(this.filters);
-    if (this.filters && !this.after) await checkAsChange(this.collection, this.filters, this.edit, this.fieldsSince);
     const { rows, next } = await this.list(this.after ? [['after', this.after]] : []);
     this.queue = rows.filter((row) => this.counted.has(jsonIdOf(row)));
     this.after = next ? rows.at(-1)?.id : undefined;
@@ -283,9 +275,7 @@ export class Transactions {
       this.hasWholeRows = references.some((reference) => reference.on_delete === 'null');
     }
     const matches = await allMatches(this.collection, filters, this.fieldsSince, this.hasWholeRows);
-    const rows = matches.filter((row) => this.counted.has(jsonIdOf(row)));
-    await checkAsChange(this.collection, filters, this.edit, this.fieldsSince, rows);
-    this.queue = rows;
+    this.queue = matches.filter((row) => this.counted.has(jsonIdOf(row)));
     this.after = undefined;
   }
 

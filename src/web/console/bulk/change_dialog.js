@@ -27,6 +27,12 @@ const START_AGAIN = 'Close this dialog, and check the list before you change the
 const named = (ids) =>
   ids.slice(0, NAMED_MAX).join(', ') + (ids.length > NAMED_MAX ? ` and ${written(ids.length - NAMED_MAX)} more` : '');
 
+/** Says for which documents the patch would fail, and why. @param {Problem} problem of the node's check */
+function describeFailures({ body: { failed, failures } }) {
+  const reasons = failures.map((/** @type {any} */ { id, detail }) => `The document ${id}: ${detail}`);
+  return `Nothing was changed, because the change does not fit ${documents(failed)}. ${reasons.join(' ')}`;
+}
+
 export class ChangeDialog {
   /**
    * @param {import('../shared/fields.js').Fields} fields
@@ -271,6 +277,7 @@ export class ChangeDialog {
     const problem = error instanceof Problem ? error : new Problem(0, '');
     const { changed = 0, id, problem: cause } = problem.body;
     const isUnknown = mayHaveHappened(problem);
+    if (problem.body.failures && job.changed === 0) throw new Error(describeFailures(problem));
     const reason = (id === undefined ? '' : `The document ${id}: `) + (cause?.detail ?? messageOf(problem));
     job.changed += changed;
     // A delete in parts may have deleted only children so far.
@@ -326,6 +333,7 @@ export class ChangeDialog {
     ];
     this.outcome = sentences.filter(Boolean).join(' ');
     if (job.isDone && !error) return this.window.close();
+    if (error instanceof Problem && error.body.failures) throw new Error(describeFailures(error));
     const hint = this.target.rows ? '' : 'Only this dialog can continue without changing a document twice.';
     const hasLostField = LOST_FIELD.some((code) => hasCode(error, code));
     const news = `${error ? messageOf(error) : 'Stopped.'} ${this.outcome} ${hasLostField ? START_AGAIN : hint}`;

@@ -137,11 +137,13 @@ export const pairOf = ({ path, operator, value, isAlternative }) => [
 /** @param {Pair} pair @param {boolean} isAlternative */
 export const asAlternative = (pair, isAlternative) => pairOf({ ...conditionOf(pair), isAlternative });
 
-/** Turns "tags is bug" into "tags has bug" if the field holds only arrays.
+/** Turns "tags is bug" into "tags has bug" if the field holds only arrays, and "due is null" into its own operator.
  * @param {Condition} condition @param {import('../shared/fields.js').Fields} fields @returns {Promise<Condition>} */
 export async function fitted(condition, fields) {
   const { path, operator, value } = condition;
-  if (!Object.hasOwn(FOR_ARRAYS, operator) || value === 'null' || path.includes('*')) return condition;
+  if (value === 'null' && ['eq', 'ne'].includes(operator))
+    return { ...condition, operator: 'isNull', value: String(operator === 'eq') };
+  if (!Object.hasOwn(FOR_ARRAYS, operator) || path.includes('*')) return condition;
   await fields.lookUp(path);
   return fields.hasOnly(path, 'array') ? { ...condition, operator: FOR_ARRAYS[operator] } : condition;
 }

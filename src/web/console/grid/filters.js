@@ -279,7 +279,7 @@ export class Filters {
     const { path, operator, value } = conditionOf(pair);
     const parent = this.fields.parentOf(path) ?? '';
     const element = make('span', { title: text }, text);
-    if (['eq', 'ne'].includes(operator) && value !== 'null' && showsNames(path, this.fields))
+    if (['eq', 'ne'].includes(operator) && showsNames(path, this.fields))
       askName(parent, unquoted(value), (name) => say(element, name ? `${text} (${name})` : text));
     return element;
   }

@@ -98,8 +98,13 @@ function candidatesFor({ path, characters }, value, groups, isArray) {
   if (!value) {
     /** @type {Pairs} */
     const empty = [[`${element('0')}:exists`, 'false']];
-    if (hasGroup('null')) empty.push([`${path}:ne`, 'null']);
+    if (hasGroup('null')) empty.push([`${path}:isNull`, 'false']);
     return isArray ? [empty] : [[[`${path}:exists`, 'false']], empty];
+  }
+  if (value.source === 'null') {
+    /** @type {Pairs[]} */
+    const ways = [[[`${path}:isNull`, 'true'], [`${path}:exists`, 'true']], [[`${path}:contains`, 'null']]];
+    return isArray ? ways.reverse() : ways;
   }
   const operand = operandOf(value);
   const operator = characters > 0 && [...(value.text ?? '')].length === characters ? 'prefix' : 'eq';

@@ -3,19 +3,10 @@
 const PERIOD = /^\d{4}(-\d\d){0,2}$/;
 const WITHOUT_ZONE = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d)?(\.\d{3})?$/;
 const COMPARISONS = ['eq', 'ne', 'lt', 'lte', 'gt', 'gte'];
-const [YEAR, MONTH, DAY] = ['2026', '2026-12', '2026-12-31'].map(({ length }) => length);
+const DAY = '2026-12-31'.length;
 
 /** Whether the calendar has such a day, month or year. @param {string} text */
 export const isPeriod = (text) => PERIOD.test(text) && Boolean(new Date(text).toJSON()?.startsWith(text));
-
-/** @param {string} period */
-function periodAfter(period) {
-  const time = new Date(period);
-  if (period.length === YEAR) time.setUTCFullYear(time.getUTCFullYear() + 1);
-  else if (period.length === MONTH) time.setUTCMonth(time.getUTCMonth() + 1);
-  else time.setUTCDate(time.getUTCDate() + 1);
-  return time.toISOString().slice(0, period.length);
-}
 
 /** Returns the condition as a node takes it. A declared time without a zone is in UTC, as the grid shows it.
  * @param {Condition} condition @param {Field | undefined} field @returns {Condition} */
@@ -26,18 +17,14 @@ export function fittedToTimes(condition, field) {
   if (day && field.rules?.format === 'date-time')
     return { ...condition, value: `${day}T${minute}${second}${fraction}Z` };
   const isExact = value.length === DAY && !field.hasTimes;
-  return !isPeriod(value) || isExact || field.hasOtherValues ? condition : fittedToPeriod(condition, field);
+  return !isPeriod(value) || isExact || field.hasOtherValues ? condition : fittedToPeriod(condition);
 }
 
-/** A table compares with a period only by lt, gte and prefix. @param {Condition} condition @param {Field} field */
-function fittedToPeriod(condition, field) {
-  const { operator, value } = condition;
-  if (operator === 'eq') return { ...condition, operator: 'prefix' };
-  if (operator === 'ne') return { ...condition, operator: 'notContains' }; // the API has no opposite of prefix
-  if (operator === 'lt' || operator === 'gte') return condition;
-  const next = periodAfter(value);
-  if (!isPeriod(next)) return { ...condition, value: `9999-12-31${field.hasTimes ? 'T23:59:59.999Z' : ''}` };
-  return { ...condition, operator: operator === 'gt' ? 'gte' : 'lt', value: next };
+/** Only a node's ranges take a period for all its times. @param {Condition} condition */
+function fittedToPeriod(condition) {
+  if (condition.operator === 'eq') return { ...condition, operator: 'prefix' };
+  // The API has no opposite of prefix.
+  return condition.operator === 'ne' ? { ...condition, operator: 'notContains' } : condition;
 }
 
 /** Returns advice if a declared date or time is compared with something else.

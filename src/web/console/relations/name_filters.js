@@ -90,6 +90,7 @@ function parentFilterOf({ path, operator, value }, fields) {
   const [parent, reference, inner] = [through.parent, through.reference, through.inner].map((x) => JSON.stringify(x));
   const has = (/** @type {string} */ test) => `{"$has":{"one":${parent},"by":${reference},"filter":{${inner}:${test}}}}`;
   if (operator === 'parentLacks') return `{"$not":${has('{"exists":true}')}}`;
+  if (value === 'null') return has('{"isNull":true,"exists":true}');
   const operand = looksLikeJson(value) ? value : JSON.stringify(unquoted(value));
   return has(`{"${operator === 'parentEq' ? 'eq' : 'prefix'}":${operand}}`);
 }

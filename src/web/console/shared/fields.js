@@ -160,7 +160,7 @@ export class Fields {
   /** Asks the node about a field that no loaded document has. @param {string} path */
   async lookUp(path) {
     if (this.known.get(path)?.kinds.size) return;
-    const rows = await sample(this.collection, [[`${path}:exists`, 'true'], [`${path}:ne`, 'null']]).catch(() => []);
+    const rows = await sample(this.collection, [[`${path}:isNull`, 'false']]).catch(() => []);
     for (const value of rows.map((row) => valueAt(row, path))) if (value) this.learnValue(path, value);
   }
 

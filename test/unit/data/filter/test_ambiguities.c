@@ -50,28 +50,29 @@ static const struct {
   const char *filter, *document;
   int in_read, in_change;
 } rows[] = {
-    /* null */
-    {"{'p':null}", "{'p':null}", HOLDS, HOLDS},
-    {"{'p':null}", "{}", HOLDS, AMBIGUITY_MISSING},
-    {"{'p':null}", "{'p':'null'}", FAILS, FAILS},
-    {"{'p.q':null}", "{'p':[{}]}", HOLDS, AMBIGUITY_MISSING},
+    /* null and missing fields */
     {"{'p':{'isNull':true}}", "{}", HOLDS, HOLDS},
-    {"{'$or':[{'p':null},{'p':{'exists':false}}]}", "{}", HOLDS, HOLDS},
-    {"{'$or':[{'p':null},{'q':1}]}", "{'q':1}", HOLDS, HOLDS},
-    {"{'$not':{'p':null}}", "{}", FAILS, FAILS},
-    {"{'p':{'eq':null}}", "{}", FAILS, FAILS},
-    {"{'p':{'in':[null,1]}}", "{}", FAILS, FAILS},
-    {"{'p':{'ne':null}}", "{}", FAILS, FAILS},
-    {"{'p':{'ne':null}}", "{'p':[1]}", HOLDS, HOLDS},
-    {"p:ne=null", "{}", FAILS, FAILS},
-    {"p:ne=null", "{'p':5}", HOLDS, HOLDS},
-    {"p:ne='null'", "{}", HOLDS, HOLDS},
-    {"p:notIn=a,null", "{}", FAILS, FAILS},
-    {"p:notIn=a,null", "{'p':5}", HOLDS, AMBIGUITY_TYPE},
-    {"p:ne:or=null&q:eq:or=1", "{'q':2}", FAILS, FAILS},
-    {"{'$not':{'p':{'ne':null}}}", "{}", HOLDS, AMBIGUITY_MISSING},
-    {"{'p':{'any':{'eq':null}}}", "{'p':[{}]}", FAILS, FAILS},
-    {"{'p':{'any':{'eq':null}}}", "{'p':[1,null]}", HOLDS, HOLDS},
+    {"{'p':{'isNull':true}}", "{'p':'null'}", FAILS, FAILS},
+    {"p:ne='null'", "{}", HOLDS, AMBIGUITY_MISSING},
+    {"p:ne=a", "{'q':1}", HOLDS, AMBIGUITY_MISSING},
+    {"p:ne=a", "{'p':null}", HOLDS, HOLDS},
+    {"p:ne=a&p:exists=true", "{}", FAILS, FAILS},
+    {"p:ne:or=a&p:isNull:or=true", "{}", HOLDS, HOLDS},
+    {"p:ne:or=a&p:exists:or=false", "{}", HOLDS, HOLDS},
+    {"p:ne:or=a&q:eq:or=1", "{'q':1}", HOLDS, HOLDS},
+    {"p:ne:or=a&q:eq:or=1", "{'q':2}", HOLDS, AMBIGUITY_MISSING},
+    {"p:notContains=a", "{}", HOLDS, AMBIGUITY_MISSING},
+    {"p.q:ne=a", "{'p':[{}]}", HOLDS, AMBIGUITY_MISSING},
+    {"p.q:ne=a", "{'p':[{},{'q':'b'}]}", HOLDS, HOLDS},
+    {"{'$not':{'p':{'gt':5}}}", "{}", HOLDS, AMBIGUITY_MISSING},
+    {"{'$not':{'p':{'ne':5}}}", "{}", FAILS, FAILS},
+    {"{'$not':{'p':{'any':{'q':1}}}}", "{}", HOLDS, AMBIGUITY_MISSING},
+    {"{'$not':{'p':{'any':{'q':1}}}}", "{'p':[{}]}", HOLDS, AMBIGUITY_MISSING},
+    {"{'$not':{'p':{'any':{'q':{'eq':1,'exists':true}}}}}", "{'p':[{}]}", HOLDS, HOLDS},
+    {"p:neField=q", "{'q':1}", HOLDS, AMBIGUITY_MISSING},
+    {"p:neField=q", "{'p':1}", HOLDS, AMBIGUITY_OTHER_MISSING},
+    {"p:neField=q&p:isNull=true", "{}", HOLDS, AMBIGUITY_OTHER_MISSING},
+    {"p:neField:or=q&q:isNull:or=true", "{'p':1}", HOLDS, HOLDS},
 
     /* ids */
     {"{'id':17}", "{'id':'17'}", HOLDS, HOLDS},
@@ -115,7 +116,6 @@ static const struct {
     {"p:notContains=1", "{'p':[2]}", HOLDS, HOLDS},
     {"{'p':{'notContains':'1'}}", "{'p':[1,2]}", HOLDS, AMBIGUITY_TYPE},
     {"{'p':{'notContains':'1'}}", "{'p':[ ]}", HOLDS, HOLDS},
-    {"{'p':{'notContains':null}}", "{'p':[1]}", HOLDS, HOLDS},
     {"p:notContains=5", "{'p':5}", HOLDS, AMBIGUITY_TYPE},
     {"{'p':{'ne':5}}", "{'p':'5'}", HOLDS, AMBIGUITY_TYPE},
     {"{'$and':[{'p':{'ne':5}},{'p':{'ne':'5'}}]}", "{'p':'6'}", HOLDS, HOLDS},
@@ -168,9 +168,17 @@ static const struct {
     {"p:lt=2026-01-01", "{'p':'2025'}", HOLDS, HOLDS},
     {"{'$not':{'p':{'lt':'2026-01-01'}}}", "{'p':'never'}", HOLDS, AMBIGUITY_NO_DATE},
     {"p:lte=2026-01-31", "{'p':'2026-01-31T15:00:00Z'}", HOLDS, AMBIGUITY_PERIOD},
-    {"p:gt=2026-01-31", "{'p':'2026-01-31T15:00:00Z'}", FAILS, AMBIGUITY_PERIOD},
+    {"p:gt=2026-01-31", "{'p':'2026-01-31T15:00:00Z'}", FAILS, FAILS},
+    {"{'$not':{'p':{'gt':'2026-01-31'}}}", "{'p':'2026-01-31T15:00:00Z'}", HOLDS, AMBIGUITY_PERIOD},
     {"p:lte=2026-01-31", "{'p':'2026-01-31'}", HOLDS, HOLDS},
-    {"p:gt=2026-01-31", "{'p':'2026-01-31-b'}", HOLDS, HOLDS},
+    {"p:gt=2026-01-31", "{'p':'2026-01-31-b'}", HOLDS, AMBIGUITY_TIME_FORM},
+    {"p:gt=2026-01-29", "{'p':'2026-01-31-b'}", HOLDS, HOLDS},
+    {"p:gt=2026-01-31-a", "{'p':'2026-01-31-b'}", HOLDS, HOLDS},
+    {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-03-01 23:00:00 +0000 UTC'}", HOLDS, AMBIGUITY_TIME_FORM},
+    {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-03-02 00:30:00 +1400 LINT'}", FAILS, AMBIGUITY_TIME_FORM},
+    {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-02-28T24:00:00Z'}", HOLDS, AMBIGUITY_TIME_FORM},
+    {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-02-27 23:00:00 +0000 UTC'}", HOLDS, HOLDS},
+    {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-03-03 00:00:00 +0000 UTC'}", FAILS, FAILS},
     {"p:lte=2026", "{'p':'2026-12-31'}", HOLDS, AMBIGUITY_PERIOD},
     {"p:gt='1000'", "{'p':'10001'}", HOLDS, HOLDS},
     {"p:lt=2026", "{'p':'2025-12-31'}", HOLDS, HOLDS},
@@ -215,7 +223,7 @@ TEST(only_a_match_by_accident_is_ambiguous) {
 TEST(a_field_that_the_patch_writes_may_be_new) {
   static const struct {
     const char *filter, *patch;
-    bool must_exist;
+    bool may_be_misspelt;
   } patches[] = {
       {"done:ne=true", "", true},
       {"done:ne=true", "{'other':1}", true},
@@ -227,21 +235,22 @@ TEST(a_field_that_the_patch_writes_may_be_new) {
       {"a.done:ne=true", "{'a':[{'done':true}]}", false},
       {"a.*.done:ne=true", "[{'op':'add','path':'/a/0/done','value':true}]", false},
       {"a.done:ne=true", "[{'op':'add','path':'/a/0/other','value':true}]", true},
-      {"done:ne=true&done:isNull=true", "", false},
-      {"done:ne=true&done:exists=true", "", false},
+      {"done:isNull=true", "", true},
+      {"done:exists=false", "{'done':true}", false},
+      {"done:exists=true", "", false},
       {"id:ne=7", "", false},
   };
   for (size_t i = 0; i < sizeof patches / sizeof *patches; i++) {
     struct query query = read_query(patches[i].filter);
     query_mark_ambiguities(&query, slice_of(requoted(patches[i].patch)));
-    if (((query.ambiguities & AMBIGUITY_ABSENT) != 0) != patches[i].must_exist)
+    if (((query.ambiguities & (AMBIGUITY_MISSING | AMBIGUITY_MISSPELT)) != 0) != patches[i].may_be_misspelt)
       fail_msg("%s and %s", patches[i].filter, patches[i].patch);
     query_close(&query);
   }
 }
 
 TEST(an_ordinary_change_needs_no_check) {
-  struct query query = read_query("{'a':1,'b.c':{'lt':5},'d':{'ne':null},'e':{'isNull':true}}");
+  struct query query = read_query("{'a':1,'b.c':{'lt':5},'d':{'isNull':false},'e':{'exists':true}}");
   query_mark_ambiguities(&query, slice_of("{}"));
   assert_int_equal(query.ambiguities, 0);
   query_close(&query);
@@ -256,6 +265,32 @@ TEST(ne_takes_no_list) {
     struct query query = read_query(filters[i]);
     struct bytes message = {0};
     assert_int_equal(query_overreaches(&query, &message), i < REFUSED);
+    bytes_close(&message);
+    query_close(&query);
+  }
+}
+
+TEST(ne_with_null_is_only_for_reads) {
+  static const struct {
+    const char *filter, *document;
+    int in_read;
+  } reads[] = {
+      {"{'p':{'ne':null}}", "{}", FAILS},
+      {"{'p':{'ne':null}}", "{'p':null}", FAILS},
+      {"{'p':{'ne':null}}", "{'p':[1]}", HOLDS},
+      {"p:ne=null", "{'p':'null'}", FAILS},
+      {"p:notIn=a,null", "{}", FAILS},
+      {"p:notIn=a,null", "{'p':5}", HOLDS},
+      {"p:ne:or=null&q:eq:or=1", "{'q':2}", FAILS},
+      {"{'p':{'any':{'ne':null}}}", "{'p':[null]}", FAILS},
+      {"{'p':{'any':{'ne':null}}}", "{'p':[null,{'ne':null}]}", HOLDS},
+  };
+  for (size_t i = 0; i < sizeof reads / sizeof *reads; i++) {
+    struct query query = read_query(reads[i].filter);
+    struct bytes message = {0};
+    assert_int_equal(evaluate(&query, reads[i].document, 1, &message), reads[i].in_read);
+    assert_true(query_overreaches(&query, &message));
+    assert_non_null(strstr(bytes_text(&message), "with null"));
     bytes_close(&message);
     query_close(&query);
   }

@@ -414,6 +414,7 @@ static const struct slice_request cascades[] = {
      "{\"id\":1," LARGE ",\"kit\":1,\"next\":2}\n{\"id\":2,\"kit\":2,\"next\":3}\n{\"id\":3,\"kit\":3}\n"},
     {409, "PUT", PARTS "/4", JSON KEY("a"), "{" LARGE ",\"kit\":\"none\"}"},
     {409, "DELETE", KITS, NULL, NULL},
+    {200, "PATCH", KITS "?id:in=2,3&limit=all&dry_run=true", JSON, "{}"},
     {200, "DELETE", KITS "?id:in=2,3&limit=all&dry_run=true", NULL, NULL},
     {204, "POST", "/v1/transactions", JSON MINIMAL,
      "{\"operations\":[{\"method\":\"patch\",\"path\":\"parts/2\",\"body\":{" LARGE "}},"

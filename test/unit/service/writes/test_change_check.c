@@ -55,25 +55,30 @@ TEST(each_way_to_ask_gives_the_same_verdict) {
       {"{'statu':{'notIn':['open']},'team':1}", 2, "{'seen':true}", "Did you mean status"},
       {"{'lines.skus':{'ne':'oar'},'team':1}", 9, NULL, "Did you mean sku instead of skus?"},
       {"{'$not':{'lines':{'any':{'ksu':'oar'}}},'team':1}", 9, NULL, "the field lines.*.ksu"},
-      {"{'colour':{'ne':'red'}}", 9, NULL, "would take every document"},
-      {"{'colour':{'ne':'red'}}", 2, NULL, "would take every document"},
-      {"{'colour':{'ne':'red'},'team':1}", 9, NULL, NULL},
-      {"{'colour':{'ne':'red'},'team':1}", 2, NULL, NULL},
+      {"{'colour':{'ne':'red'}}", 9, NULL, "Stored names: id, team, status, paid, isPaid, lines, rare."},
+      {"{'colour':{'ne':'red'},'team':1}", 2, NULL, "negates the field colour, which no document has"},
+      {"{'lines.colour':{'ne':'red'},'team':1}", 9, NULL, "Stored names in lines: sku."},
       {"{'colour':{'ne':'red'}}", 9, "{'colour':'red'}", NULL},
       {"{'$or':[{'colour':{'isNull':true}},{'colour':{'ne':'red'}}]}", 9, NULL, NULL},
+      {"{'$or':[{'stauts':{'isNull':true}},{'stauts':{'ne':'open'}}]}", 9, NULL, "Did you mean status"},
       {"{'stauts':{'ne':'open'},'team':3}", 9, NULL, NULL},
-      {"{'rare':{'ne':2}}", 2, NULL, NULL},
+      {"{'rare':{'ne':2}}", 2, NULL, "rare is missing"},
+      {"{'rare':{'ne':2,'exists':true}}", 2, NULL, NULL},
+      {"{'ispaid':{'isNull':true}}", 9, NULL, "asks for the absence of the field ispaid"},
+      {"{'ispaid':{'exists':false}}", 9, "{'ispaid':true}", NULL},
+      {"{'rate':{'isNull':true},'team':2}", 9, NULL, "Did you mean rare"},
+      {"{'colour':{'isNull':true}}", 9, NULL, NULL},
       {"{'paid':{'ne':true}}", 9, NULL, "paid is \\\"no\\\""},
       {"{'paid':{'ne':true},'team':1}", 9, NULL, NULL},
       {"{'paid':{'ne':5}}", 9, "{'paid':5}", "another type"},
       {"{'$or':[{'paid':{'ne':true}},{'team':1}]}", 2, NULL, NULL},
       {"{'status':{'neField':'stauts'},'team':1}", 9, NULL, "Did you mean status instead of stauts?"},
-      {"{'colour':{'neField':'status'},'team':1}", 9, NULL, "a comparison with the field colour"},
-      {"{'status':{'neField':'colour'},'team':1}", 2, NULL, "a comparison with the field colour"},
-      {"{'$not':{'team':{'ltField':'colour'}},'team':1}", 9, NULL, "would spare no document"},
-      {"{'$not':{'lines':{'any':{'sku':{'eqField':'old'}}}}}", 9, NULL, "the field lines.*.old"},
+      {"{'colour':{'neField':'status'},'team':1}", 9, NULL, "the field colour, which no"},
+      {"{'status':{'neField':'colour'},'team':1}", 2, NULL, "the field colour, which no"},
+      {"{'$not':{'team':{'ltField':'colour'}},'team':1}", 9, NULL, "spares no document"},
+      {"{'$not':{'lines':{'any':{'sku':{'eqField':'old'}}}},'team':1}", 9, NULL, "the field lines.*.old"},
       {"{'team':{'ltField':'colour'}}", 9, NULL, NULL},
-      {"{'team':{'neField':'rare'},'id':'a'}", 9, NULL, NULL},
+      {"{'team':{'neField':'rare'},'id':'a'}", 9, NULL, "rare is missing"},
       {"{'colour':{'neField':'status'}}", 9, "{'colour':'red'}", NULL},
       {"{'colour':{'neField':'shade'}}", 9, "{'colour':'red'}", "the field shade"},
       {"{'status':{'neField':'colour'},'colour':{'isNull':true}}", 9, NULL, NULL},
@@ -82,11 +87,12 @@ TEST(each_way_to_ask_gives_the_same_verdict) {
       {"{'$or':[{'team':{'neField':'status'}},{'team':{'isNull':true}},{'status':{'isNull':true}}]}", 9, NULL,
        NULL},
       {"{'paid':{'ne':true,'exists':true}}", 9, NULL, "add the alternative isNull"},
-      {"{'paid':{'neField':'isPaid'}}", 9, NULL, NULL},
+      {"{'paid':{'neField':'isPaid'}}", 9, NULL, "isPaid is missing"},
       {"{'$not':{'paid':{'ltField':'isPaid'}}}", 9, NULL, "such values never meet"},
       {"{'lines.sku':{'eqField':'status'}}", 9, NULL, "leads through an array"},
       {"{'status':{'neField':'lines.sku'}}", 9, NULL, "leads through an array"},
-      {"{'rare':null}", 9, NULL, "rare is missing"},
+      {"{'rare':null}", 9, NULL, "Is a variable unset?"},
+      {"{'rare':{'ne':null}}", 9, NULL, "Is a variable unset?"},
       {"{'rare':{'isNull':true}}", 9, NULL, NULL},
   };
   for (size_t i = 0; i < COUNT(rows); i++) {
@@ -101,8 +107,8 @@ TEST(each_way_to_ask_gives_the_same_verdict) {
                patch != NULL ? patch : "'delete'"));
     assert_says(&c, filter, refusal != NULL ? refusal : "\"documents\"");
     snprintf(options, sizeof options, "dry_run=true&limit=%d", rows[i].limit);
-    if (patch == NULL) change(&c, filter, options, NULL);
-    if (patch == NULL) assert_says(&c, filter, refusal != NULL ? refusal : "\"changed\"");
+    change(&c, filter, options, patch);
+    assert_says(&c, filter, refusal != NULL ? refusal : "\"changed\"");
 
     change(&c, filter, rows[i].limit == 9 ? "limit=all" : options + strlen("dry_run=true&"), patch);
     if (c.status != (refusal != NULL ? 400 : 200)) fail_msg("%s: %s", filter, c.body);
@@ -144,6 +150,97 @@ TEST(a_claim_takes_a_field_that_no_document_has) {
   client_close(&c);
 }
 
+TEST(a_claim_is_refused_at_its_first_match) {
+  struct client c;
+  open_with(&c, "{'id':'a','owner':7}\n{'id':'b','owner':'bo'}\n");
+  change(&c, "{'owner':{'ne':'ada'}}", "limit=1", "{'owner':'ada'}");
+  assert_says(&c, "the claim", "owner is 7");
+  change(&c, "{'owner':{'ne':'ada'}}", "limit=1&sort=-id", "{'owner':'ada'}");
+  assert_says(&c, "the claim", "\"id\":\"b\"");
+  client_close(&c);
+}
+
+TEST(a_day_includes_its_times_unless_a_document_has_just_that_day) {
+  static const char *const rows[][3] = {
+      {"{'id':'c','at':'2026-01-30'}", "{'at':{'lte':'2026-01-31'}}", "\"changed\":2"},
+      {"{'id':'c','at':'2026-01-30'}", "{'at':{'gt':'2026-01-31'}}", "\"changed\":1"},
+      {"{'id':'c','at':'2026-01-31'}", "{'at':{'lte':'2026-01-31'}}", "has the bound itself"},
+      {"{'id':'c','at':'2026-01-31'}", "{'at':{'lte':'2026-01'}}", "\"changed\":2"},
+      {"{'id':'c','at':'2026-01'}", "{'$not':{'at':{'gt':'2026-01'}}}", "has the bound itself"},
+      /* The harmless period hides no other ambiguity of the same document. */
+      {"{'id':'c','at':'2026-01-30','n':1}", "{'at':{'lte':'2026-01-31'},'n':{'ne':2}}", "n is missing"},
+  };
+  static const char *const limits[] = {"limit=all", "limit=9", "limit=all&sort=at"};
+  for (size_t i = 0; i < COUNT(rows) * COUNT(limits); i++) {
+    const char *const *row = rows[i / COUNT(limits)];
+    char lines[256];
+    struct client c;
+    snprintf(lines, sizeof lines,
+             "{'id':'a','at':'2026-01-31T10:00Z'}\n{'id':'b','at':'2026-02-01T00:00Z'}\n%s\n", row[0]);
+    open_with(&c, lines);
+    change(&c, row[1], limits[i % COUNT(limits)], NULL);
+    assert_says(&c, row[1], row[2]);
+    client_close(&c);
+  }
+}
+
+#define RAISE "[{'op':'increment','path':'/price','value':1}]"
+
+/* Stores more products than one batch has. Each twentieth from `first_odd` on has the other price. */
+static void open_with_products(struct client *c, size_t first_odd, const char *odd_price) {
+  struct bytes lines = {0};
+  for (size_t n = 0; n < 900; n++)
+    bytes_printf(&lines, "{\"id\":\"%04zu\",\"price\":%s}\n", n,
+                 n >= first_odd && n % 20 == 0 ? odd_price : "10");
+  client_open(c, LEADER, API_REDIRECT);
+  ask(c, "POST", ITEMS, NDJSON, bytes_text(&lines));
+  assert_int_equal(c->status, 200);
+  bytes_close(&lines);
+  c->budget = 300;
+}
+
+TEST(a_patch_that_fails_on_late_matches_changes_nothing) {
+  static const char *const options[] = {"limit=all", "limit=900", "limit=all&sort=id",
+                                        "limit=all&dry_run=true"};
+  for (size_t i = 0; i < COUNT(options); i++) {
+    struct client c;
+    open_with_products(&c, 600, "null");
+    const uint64_t before = replica_applied(c.replica);
+    change(&c, "{'id':{'exists':true}}", options[i], RAISE);
+    assert_int_equal(c.status, 409);
+    assert_says(&c, options[i], "fails for 15 of 900 matches");
+    assert_says(&c, options[i], "\"id\":\"0600\",\"changed\":0,\"failed\":15");
+    assert_says(&c, options[i], "\"id\":\"0780\"}]");
+    assert_int_equal(replica_applied(c.replica), before);
+
+    change(&c, "{'id':{'exists':true}}", "limit=600&dry_run=true", RAISE);
+    assert_string_equal(c.body, "{\"changed\":600,\"dry_run\":true}");
+    assert_int_equal(replica_applied(c.replica), before);
+    client_close(&c);
+  }
+}
+
+TEST(the_trial_has_the_schema) {
+  static const char *const rows[][3] = {
+      {"100", "", RAISE},
+      {"101", "&existing=keep", "{'note':'a'}"}, /* the old document itself violates the schema */
+  };
+  for (size_t i = 0; i < COUNT(rows); i++) {
+    char target[128];
+    struct client c;
+    open_with_products(&c, 880, rows[i][0]);
+    snprintf(target, sizeof target, ITEMS "/schema/current?strict=false%s", rows[i][1]);
+    ask(&c, "PUT", target, JSON, quoted("{'properties':{'price':{'maximum':100}}}"));
+    assert_int_equal(c.status, 201);
+    const uint64_t before = replica_applied(c.replica);
+    change(&c, "{'id':{'exists':true}}", "limit=all", rows[i][2]);
+    assert_says(&c, rows[i][2], "schema_violated");
+    assert_says(&c, rows[i][2], "fails for 1 of 900 matches");
+    assert_int_equal(replica_applied(c.replica), before);
+    client_close(&c);
+  }
+}
+
 TEST(a_strict_schema_checks_its_fields_itself) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
@@ -151,7 +248,7 @@ TEST(a_strict_schema_checks_its_fields_itself) {
       quoted("{'properties':{'done':{'type':'boolean'},'code':{'type':'string'},'free':{}}}"));
   ask(&c, "POST", ITEMS, NDJSON, quoted("{'id':'a','code':'10','free':[1]}\n{'id':'b'}\n"));
   static const char *const filters[][2] = {{"done:ne=true", "\"changed\":2"},
-                                           {"filter=%7B%22done%22:null%7D", "\"changed\":2"},
+                                           {"done:isNull=true", "\"changed\":2"},
                                            {"free:ne=1", "another type"},
                                            {"free.x:ne=1", "which no document has"},
                                            {"code:lt=5", "by that string's value"}};
