@@ -15,6 +15,7 @@ JSON_NUMBER = re.compile(r"-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?")
 NUMERIC = re.compile(r"[+-]?(\d+\.?\d*|\.\d+)")
 PERIOD = re.compile(r"\d{4}(-\d\d){0,2}")
 TIME = re.compile(r"(\d{4}-\d\d-\d\d)([T ])(\d\d:\d\d(?::\d\d)?)(\.\d+)?(Z| UTC| ?[+-]\d\d(?::?\d\d)?)?")
+UNKNOWN_TIME = re.compile(r"\d{4}-\d\d-\d\d[T ]\d")
 
 
 @dataclass
@@ -100,7 +101,7 @@ def compare(c, value):
         return None
     if is_number and NUMERIC.fullmatch(value):
         return sign(Decimal(value), Decimal(text))
-    if PERIOD.fullmatch(text) and is_date(value):
+    if PERIOD.fullmatch(text) and (is_date(value) or UNKNOWN_TIME.match(value)):
         return sign(value[:len(text)], text)
     if instant_of(text) is not None and instant_of(value) is not None:
         return sign(instant_of(value), instant_of(text))
@@ -138,17 +139,46 @@ def differs_as_text(c, value):
     return isinstance(value, str) and bool(NUMERIC.fullmatch(value)) and meets(c, value) != as_text
 
 
-def range_is_ambiguous(c, value, excludes):
+def sort_key(text):
+    """A time with a zone sorts as its instant in UTC is written."""
+    instant = instant_of(text)
+    if instant is None:
+        return text
+    return f"{datetime.fromtimestamp(int(instant), timezone.utc):%Y-%m-%dT%H:%M:%S}.{int(instant % 1 * 10**9):09}Z"
+
+
+def is_taken_beyond_bound(c, value, excludes):
+    """Returns true if the range lets the document match, though a sort puts the value on the bound's other side."""
+    in_order = sign(sort_key(value), sort_key(text_of(c.values[0]))) in RANGES[c.operator]
+    return compare(c, value) is not None and meets(c, value) != excludes and in_order == excludes
+
+
+def is_unknown_time_near(value, bound):
+    if is_date(value) or not re.match(r"\d{4}-\d\d-\d\d", value) or not is_date(bound) or len(bound) < 10:
+        return False
+    day_of_bound = instant_of(bound if TIME.fullmatch(bound) else bound + "T00:00", "Z") // 86400
+    return abs(instant_of(value[:10] + "T00:00Z") // 86400 - day_of_bound) <= 1
+
+
+def range_is_ambiguous(c, value, excludes, bound_is_stored):
     bound = text_of(c.values[0])
     if not isinstance(value, str) or not (c.in_url or isinstance(c.values[0], str)):
         return False
-    if not is_date(value):
-        is_unlike_dates = is_date(bound) and not PERIOD.fullmatch(value[:7])
-        return differs_as_text(c, value) or (is_unlike_dates and meets(c, value) != excludes)
-    if PERIOD.fullmatch(bound):
-        return c.operator in ("lte", "gt") and value != bound and value.startswith(bound)
-    if not TIME.fullmatch(bound):
+    if differs_as_text(c, value) or is_unknown_time_near(value, bound):
         return True
+    has_two_zones = instant_of(value) is not None and instant_of(bound) is not None
+    if has_two_zones:
+        return c.field == "id" and meets(c, value) != (sign(value, bound) in RANGES[c.operator])
+
+    takes_bound = (0 in RANGES[c.operator]) != excludes
+    is_number = kind_of(c.values[0]) == "number" and not c.quoted
+    may_end_page = PERIOD.fullmatch(bound) and takes_bound and not (is_number and c.operator in ("lt", "gte"))
+    if (TIME.fullmatch(bound) or (may_end_page and bound_is_stored)) and is_taken_beyond_bound(c, value, excludes):
+        return True
+    if not is_date(value) and not UNKNOWN_TIME.match(value):
+        return is_date(bound) and not PERIOD.fullmatch(value[:7]) and meets(c, value) != excludes
+    if PERIOD.fullmatch(bound) or not TIME.fullmatch(bound):
+        return not PERIOD.fullmatch(bound)
     if not TIME.fullmatch(value):
         return False
     return meets(c, value) != (sign(instant_of(value, "Z"), instant_of(bound, "Z")) in RANGES[c.operator])
@@ -163,10 +193,6 @@ def conditions_of(filter, negated=False):
         yield filter, negated
 
 
-def tests_presence(scope, field):
-    return any(getattr(c, "operator", "") in ("exists", "isNull") and c.field == field for c, _ in conditions_of(scope))
-
-
 def takes_missing(scope, field, is_negated):
     """Returns True if the scope asks for a missing field, as seen from a condition that is negated, or is not."""
     return any(getattr(c, "operator", "") in ("exists", "isNull") and c.field == field and
@@ -178,8 +204,6 @@ def matched_kinds(c):
     if isinstance(c, Any):
         return {"list"}
     kinds = {kind_of(each) for each in readings(c) if each is not None}
-    if c.in_url and not c.quoted and c.values == [None] * len(c.values):
-        return set()
     if NEGATIONS.get(c.operator, c.operator) == "contains":
         return kinds & {"str"} | {"list"} | {f"list of {kind}" for kind in kinds}
     return kinds
@@ -215,6 +239,10 @@ def is_negative(c):
     return isinstance(c, Condition) and c.operator in NEGATIONS
 
 
+def compares_with_null(c):
+    return isinstance(c, Condition) and None in c.values and not c.quoted
+
+
 def negated_kinds(scope, of, inverted):
     """Returns the kinds of all values that the scope negates for this field, or nothing if they do not matter."""
     if not matched_kinds(of):
@@ -231,6 +259,7 @@ class Evaluation:
     scope: object
     ambiguous: object = None
     outer_negated: bool = False
+    stored: object = ()  # the documents of the collection, or all their elements in an `any`
 
     def holds(self, filter, negated=False):
         if not isinstance(filter, Junction):
@@ -247,30 +276,29 @@ class Evaluation:
             is_present = bool(values) if c.operator == "exists" else any(value is not None for value in values)
             return (is_present == (c.operator == "exists")) == c.values[0]
 
-        has_null = isinstance(c, Condition) and None in c.values and not c.quoted
-        if has_null and not values and (c.operator == "plain" or c.operator in ("ne", "notIn")):
-            # A missing field counts as null.
-            finds_null = c.operator == "plain"
-            if is_checked and finds_null == widens and not tests_presence(self.scope, c.field):
-                return self.ambiguous == widens
-            return finds_null
-        if has_null and c.operator == "plain":
-            return all(value is None for value in values)
+        if compares_with_null(c) and not values:
+            return False  # only ne and notIn take null, and a missing field counts as that
 
         excludes = is_negative(c) == widens
         kinds = negated_kinds(self.scope, c, negated) if is_checked and excludes else set()
+        allows_missing = takes_missing(self.scope, c.field, negated != is_negative(c))
+        if kinds and not values and not allows_missing:
+            return self.ambiguous == widens
+        stored = [value for each in self.stored for value in values_at(each, c.field.split("."))]
 
         def is_met(value):
             has_other_kind = kinds and is_of_other_kind(value, kinds)
-            if has_other_kind and takes_missing(self.scope, c.field, negated != is_negative(c)):
+            if has_other_kind and allows_missing:
                 has_other_kind = may_spell_operand(c, value)
             is_range = isinstance(c, Condition) and c.operator in RANGES
-            if has_other_kind or (is_checked and is_range and range_is_ambiguous(c, value, excludes)):
+            if has_other_kind or (is_checked and is_range and
+                                  range_is_ambiguous(c, value, excludes, text_of(c.values[0]) in stored)):
                 return self.ambiguous != excludes
             if isinstance(c, Condition):
                 return meets(c, value)
+            elements = [element for each in stored if isinstance(each, list) for element in each]
             return isinstance(value, list) and any(
-                Evaluation(element, c.filter, self.ambiguous, excludes).holds(c.filter) for element in value)
+                Evaluation(element, c.filter, self.ambiguous, excludes, elements).holds(c.filter) for element in value)
 
         return any(map(is_met, values)) != is_negative(c)
 
@@ -279,28 +307,45 @@ def matches(filter, document):
     return Evaluation(document, filter).holds(filter)
 
 
-def is_ambiguous(filter, document):
-    return Evaluation(document, filter, True).holds(filter) and not Evaluation(document, filter, False).holds(filter)
+def is_ambiguous(filter, document, documents):
+    def holds(ambiguous):
+        return Evaluation(document, filter, ambiguous, stored=documents).holds(filter)
+
+    return holds(True) and not holds(False)
 
 
-def negated_fields(filter, prefix="", outer_negated=False):
+def has_period(value):
+    if isinstance(value, (dict, list)):
+        return any(map(has_period, value.values() if isinstance(value, dict) else value))
+    return isinstance(value, str) and bool(PERIOD.fullmatch(value))
+
+
+def all_conditions(filter):
+    """Like conditions_of(), but also within `any`."""
     for c, negated in conditions_of(filter):
-        excludes = (negated != outer_negated) != is_negative(c)
-        has_values = isinstance(c, Any) or c.operator not in ("exists", "isNull")
-        if excludes and has_values and matched_kinds(c) and not tests_presence(filter, c.field):
-            yield prefix + c.field
-        if isinstance(c, Any):
-            yield from negated_fields(c.filter, f"{prefix}{c.field}.*.", excludes)
+        yield from all_conditions(c.filter) if isinstance(c, Any) else [(c, negated)]
+
+
+def is_invalid(filter):
+    """Returns true if even a read must be refused."""
+    return any(compares_with_null(c) and (negated or not is_negative(c)) for c, negated in all_conditions(filter))
+
+
+def asks_for_absence(c, negated):
+    return getattr(c, "operator", "") in ("exists", "isNull") and negated != ((c.operator == "isNull") == c.values[0])
 
 
 def is_refused(filter, documents):
     """Returns true if a change of all matches must be refused."""
+    if any(compares_with_null(c) for c, _ in all_conditions(filter)):
+        return True
     taken = [document for document in documents if matches(filter, document)]
-    for field in negated_fields(filter):
-        if taken and not any(values_at(document, field.split(".")) for document in documents):
-            if len(taken) == len(documents) or any(MISSPELT.get(field) in document for document in taken):
-                return True
-    return any(is_ambiguous(filter, document) for document in documents)
+    for c, negated in conditions_of(filter):
+        if asks_for_absence(c, negated) and any(MISSPELT.get(c.field) in document for document in taken):
+            return True
+    # No other document can have a period that is a bound.
+    with_periods = [document for document in documents if has_period(document)]
+    return any(is_ambiguous(filter, document, with_periods) for document in documents)
 
 
 # ---- Requests
@@ -336,7 +381,7 @@ NAMES = ["oar", "Oar", "OARS", "sail", "Öl", "öl", "ÖLS", "Σοφός", "σο
 NUMBERS = [0, 1, 4, 5, 5.0, 10, 19.9, -3, 2026, 100]
 NUMBER_TEXTS = ["4", "5", "5.00", "10", "19.90", "-3", "+7", "007", ".5", "2026", "1.2.3", "n/a", ""]
 PERIODS = ["2026", "2025", "2026-01", "2026-02", "2026-01-30", "2026-01-31", "2026-02-01"]
-NO_TIMES = ["2026-01-31-b", "2026-0123", "20260131", "never", "2026"]
+NO_TIMES = ["2026-01-31-b", "2026-02-01 09:00:00 +0100 CET", "2026-0123", "20260131", "never", "2026"]
 MISSPELT = {"nmae": "name", "tag": "tags"}
 INDEXES = ["n", "at", "name", "tags", "paid", "id", "m.u", "m.*.u", "m.*.k", "m.*.at", "paid,at", "n,name", "at,n",
            "name,m.*.u", "m.k,n", "name?collation=caseless", "at?collation=caseless"]
@@ -398,7 +443,7 @@ def draw_value(r, field, is_bound):
     if last == "at" or (last in ("id", "n") and r.random() < 0.15):
         others = [2026, 1769860800, "now", "3/1/2026", r.choice(PERIODS), r.choice(PERIODS), r.choice(PERIODS)]
         return draw_time(r, draw_form(r, r.choice([0, 0, 2]))) if r.random() < 0.6 else r.choice(others)
-    if not is_bound and r.random() < 0.15:
+    if not is_bound and r.random() < 0.05:
         return None
     if last in ("id", "n", "k"):
         return r.choice(NUMBERS + ["5", "10"] if last != "id" else [r.randrange(40), str(r.randrange(40)), "d7"])

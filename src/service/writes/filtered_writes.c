@@ -397,7 +397,7 @@ enum api_action filtered_write(struct exchange *x) {
   if (!change_read_body(x, &patch, &kind, &is_plain)) return API_RESPONDED;
   if (claims && !idempotency_read_key_with_query(x)) return API_RESPONDED;
   /* A dry run has no effect, so it leaves its key unused. */
-  if (!claims && !is_dry_run && !keyed_change_read_key(x)) return API_RESPONDED;
+  if (!claims && !is_dry_run && !idempotency_read_key_with_query(x)) return API_RESPONDED;
   if (!claims) x->call->job_kind = JOB_CHANGE;
 
   struct change_job *c = memory_zalloc(sizeof *c);
@@ -426,9 +426,8 @@ enum api_action filtered_write(struct exchange *x) {
    * patched documents. */
   if (claims || (limit <= CHANGE_LISTED_MAX && !x->call->minimal && (!is_dry_run || change_is_delete(c))))
     c->documents = memory_alloc((size_t)limit * sizeof(struct store_record *));
-  c->writer.logs_deleted_documents = c->documents != NULL && !x->call->minimal &&
-                                     idempotency_get_key_and_hash(x->call) != NULL &&
-                                     replica_protocol_version(x->replica) >= PROTOCOL_DELETED_DOCUMENTS;
+  c->writer.logs_deleted_documents =
+      c->documents != NULL && !x->call->minimal && idempotency_get_key_and_hash(x->call) != NULL;
 
   /* A claim that succeeds needs no read, so it tries without one. */
   job_begin(x, &c->job, &type);

@@ -12,7 +12,7 @@ from collections import Counter
 import pytest
 from client import wait_until
 from filter_model import (INDEXES, RANGES, as_query, conditions_of, differs_as_text, draw_documents, draw_filter,
-                          is_refused, matches, values_at)
+                          is_invalid, is_refused, matches, values_at)
 from lines import NDJSON
 
 FILTERS = int(os.environ.get("CORACLE_FILTERS", "400"))
@@ -148,6 +148,12 @@ def test_filters_agree_with_the_model(make_cluster, measured):
         for _ in range(ROUND):
             filter = draw_filter(r)
             query, refused = as_query(filter), is_refused(filter, documents)
+            if is_invalid(filter):
+                for method in ("GET", "DELETE"):
+                    answer = node.request(method, f"{COLLECTIONS}bare{number}?{query}&limit=9")
+                    assert answer.status == 400 and "with null" in answer.json()["detail"], (filter, answer)
+                seen["filters with null"] += 1
+                continue
             wanted = [document for document in documents if matches(filter, document)]
             seen["some, but not all"] += 0 < len(wanted) < len(documents)
             for collection in (f"{copy}{number}" for copy in COPIES):

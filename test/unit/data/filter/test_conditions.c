@@ -47,7 +47,7 @@ TEST(types_and_operators) {
       {"eq", "5", "5 5.0 50e-1 \"5\"", "6 \"5.0\" true null [5] {}"},
       {"eq", "\"5\"", "\"5\"", "5"},
       {"eq", "true", "true \"true\"", "false 1"},
-      {"eq", "null", "null \"null\"", "0 false"},
+      {"eq", "\"null\"", "\"null\"", "null 0 false"},
       {"eq", "", "\"\"", "null 0 []"},
       {"eq", "12345678901234567890.10", "12345678901234567890.1", "12345678901234567891"},
       {"ne", "5", "6 \"6\" true null [5]", "5 5.0 \"5\""},
@@ -304,6 +304,8 @@ TEST(random_documents_are_evaluated_as_by_the_model) {
     const char *path = paths[random_below(&random, 9)],
                *operand = operands[random_below(&random, OPERANDS_N)];
     const uint64_t operator= random_below(&random, sizeof names / sizeof *names);
+    const bool is_equality = strcmp(names[operator], "eq") == 0 || strcmp(names[operator], "in") == 0;
+    if (is_equality && strcmp(operand, "null") == 0) continue; /* that is refused */
     bytes_append_string(&document, "{\"a\":");
     write_value(&random, &document, 0);
     bytes_append_string(&document, ",\"b\" :");

@@ -120,6 +120,7 @@ TEST(ranges_have_all_that_meet_a_condition) {
     if (text[0] == '"' && strchr(text, '\\') == NULL && random_below(r, 2) == 0)
       operand = (struct slice){text + 1, operand.n - 2}; /* without its quotes */
     if (strcmp(name, "m:exists") == 0) operand = slice_of(i % 2 == 0 ? "true" : "false");
+    if (slice_is(operand, "null")) operand = slice_of("\"null\""); /* no filter compares with null */
     assert_true(query_add_condition(&query, slice_of(name), operand, &fault));
     for (int j = 0; j < 50; j++) {
       value[0] = '\0';

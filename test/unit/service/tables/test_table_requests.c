@@ -156,10 +156,8 @@ TEST(a_strict_schema_refuses_values_that_no_document_can_have) {
                                          "e:inCaseless=PAID,zoo",
                                          "e:gt=b",
                                          "e:contains=x",
-                                         "e:eq=null&e:ne='null'",
-                                         "{'e':{'in':[null,'null']}}",
                                          "n:eq=1.0",
-                                         "n:eq=null&n:ne='null'",
+                                         "n:isNull=true",
                                          "{'n':{'in':[1,'1']}}",
                                          "n:lt=7",
                                          "yes:ne=true",
@@ -177,7 +175,8 @@ TEST(a_strict_schema_refuses_values_that_no_document_can_have) {
                                          "t:ne=null",
                                          "{'yes':{'ne':null}}",
                                          "{'e':{'notIn':[null,'paid']}}",
-                                         "{'$not':{'tags':{'ne':null}}}"};
+                                         "t:lte=2026-03",
+                                         "d:gt=2026"};
   static const char *const impossible[] = {"e:ne=payed",
                                            "e:notIn=paid,zoo",
                                            "e:eqCaseless=payed",
@@ -202,7 +201,7 @@ TEST(a_strict_schema_refuses_values_that_no_document_can_have) {
                                            "t:eqCaseless=2026",
                                            "d:contains=T",
                                            "{'e':{'notIn':[null,'payed']}}",
-                                           "{'$not':{'yes':{'eq':null}}}"};
+                                           "t:lte=2026-3"};
   for (int is_table = 0; is_table < 2; is_table++) {
     struct client c;
     open_items(&c, is_table ? TABLE_MARK LISTED : STRICT_MARK LISTED, "{}");
