@@ -12,3 +12,8 @@ export { exclude, include, increment, jsonPatch, setTo } from './src/encode.js';
 export { Conflict, CoracleError, Unavailable } from './src/errors.js';
 export { ExactNumber } from './src/json.js';
 export { createdAt, defaultNow, renamedFrom, serial, updatedAt, withRemoved } from './src/model.js';
+export {
+  contains, containsAny, endsWith, eq, eqCaseless, eqField, exists, gt, gtField, gte, gteField, inCaseless, isIn,
+  isNotNull, isNull, lt, ltField, lte, lteField, ne, neField, notContains, notIn, prefix, some, startsWith,
+  trustedFilter,
+} from './src/operators.js';

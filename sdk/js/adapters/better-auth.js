@@ -1,7 +1,10 @@
 // A database adapter for better-auth. Each model is a collection, and the nodes do all filtering and sorting.
 
 import { createAdapterFactory } from 'better-auth/adapters';
-import { increment, jsonPatch } from '../coracle.js';
+import {
+  contains, endsWith, eq, eqCaseless, exists, gt, gte, inCaseless, increment, isIn, isNull, jsonPatch, lt, lte,
+  prefix, startsWith,
+} from '../coracle.js';
 import { filtersFor, releaseDependents } from './references.js';
 import { repeatAfterFailover } from './repeat.js';
 import { Scope } from './transactional.js';
@@ -17,17 +20,18 @@ import { Scope } from './transactional.js';
 /** @typedef {{fields: string[], unique: boolean}} Index */
 
 const INDEX_FIELDS_MAX = 4;
-/** Coracle's operator for each of better-auth's: with regard to case, and without. @type {Record<string, string[]>} */
+/** Coracle's operator for each of better-auth's: with regard to case, and without.
+ *  @type {Record<string, ((value: any) => unknown)[]>} */
 const OPERATORS = {
-  eq: ['eq', 'eqCaseless'],
-  in: ['in', 'inCaseless'],
-  lt: ['lt', 'lt'],
-  lte: ['lte', 'lte'],
-  gt: ['gt', 'gt'],
-  gte: ['gte', 'gte'],
-  starts_with: ['prefix', 'startsWith'],
-  ends_with: ['endsWith', 'endsWith'],
-  contains: ['contains', 'contains'],
+  eq: [eq, eqCaseless],
+  in: [isIn, inCaseless],
+  lt: [lt, lt],
+  lte: [lte, lte],
+  gt: [gt, gt],
+  gte: [gte, gte],
+  starts_with: [prefix, startsWith],
+  ends_with: [endsWith, endsWith],
+  contains: [contains, contains],
 };
 /** @type {Record<string, string>} */
 const OPPOSITES = { ne: 'eq', not_in: 'in' };
@@ -45,23 +49,25 @@ function conditionOf(clause) {
   if (Object.hasOwn(OPPOSITES, operator)) {
     const negation = { $not: conditionOf({ ...clause, operator: OPPOSITES[operator] }) };
     if (value === null || field === 'id') return negation;
-    // A node refuses a change that negates a field which no row has, as it may be misspelt. But better-auth has checked
-    // the name, and leaves optional fields out. `exists` says that such rows are meant.
-    return { $or: [{ [field]: { exists: false } }, negation] };
+    // A node refuses a bulk change that takes a row for lacking a negated field, as that may be misspelt. But
+    // better-auth has checked the name, and leaves optional fields out. exists() says that such rows are meant.
+    return { $or: [{ [field]: exists(false) }, negation] };
   }
   if (!Object.hasOwn(OPERATORS, operator)) throw new TypeError(`Coracle's adapter has no operator "${operator}".`);
-  if (operator === 'eq' && value === null) return { [field]: { isNull: true } };
+  if (operator === 'eq' && value === null) return { [field]: isNull() };
   // With serial ids, better-auth passes an id that is no number as NaN.
-  if (Number.isNaN(value)) return { [field]: { in: [] } };
+  if (Number.isNaN(value)) return { [field]: isIn([]) };
   const operand = Array.isArray(value) ? value.filter((item) => !Number.isNaN(item)) : value;
   const isCaseless = mode === 'insensitive' && [operand].flat().every((item) => typeof item === 'string');
-  return { [field]: { [OPERATORS[operator][Number(isCaseless)]]: operand } };
+  const operatorOf = OPERATORS[operator][Number(isCaseless)];
+  if (!Array.isArray(operand) || operator !== 'in' || !operand.includes(null)) return { [field]: operatorOf(operand) };
+  return { $or: [{ [field]: operatorOf(operand.filter((item) => item !== null)) }, { [field]: exists().isNull() }] };
 }
 
 /** As in better-auth's own adapters, all clauses with AND must hold, and one of those with OR.
  *  @param {CleanedWhere[]} [where] @returns {Row} */
 function filterOf(where = []) {
-  if (where.length === 0) return { id: { exists: true } };
+  if (where.length === 0) return { id: exists() };
   const all = where.filter(({ connector }) => connector !== 'OR').map(conditionOf);
   const any = where.filter(({ connector }) => connector === 'OR').map(conditionOf);
   if (any.length > 0) all.push({ $or: any });
@@ -105,9 +111,9 @@ async function declareIndexes(rows, indexes) {
 }
 
 /** Returns the fields of all models that refer to this one.
- *  @param {Scope} scope @param {string} prefix @param {Context} context @param {string} parentKey
+ *  @param {Scope} scope @param {string} namePrefix @param {Context} context @param {string} parentKey
  *  @returns {Reference[]} */
-function findReferences(scope, prefix, { schema, getFieldName, getModelName }, parentKey) {
+function findReferences(scope, namePrefix, { schema, getFieldName, getModelName }, parentKey) {
   // A reference names a model's key or its table. It may also name a table that better-auth does not know.
   const isParent = (/** @type {string} */ name) => name === (schema[name] ? parentKey : schema[parentKey].modelName);
   return Object.entries(schema).flatMap(([modelKey, { fields }]) =>
@@ -119,7 +125,7 @@ function findReferences(scope, prefix, { schema, getFieldName, getModelName }, p
       return {
         modelKey,
         // Without open(), so that models that nobody uses take no indexes.
-        rows: scope.rows(prefix + getModelName(modelKey)),
+        rows: scope.rows(namePrefix + getModelName(modelKey)),
         field: fieldOf(fieldName),
         parentField: getFieldName({ model: parentKey, field: references.field }),
         onDelete,
@@ -167,19 +173,19 @@ async function nextSerialId(db, counters, rows) {
   }
 }
 
-/** @param {Coracle} db @param {Scope} scope @param {string} prefix
+/** @param {Coracle} db @param {Scope} scope @param {string} namePrefix
  *  @param {Map<string, Promise<void>>} declared by collection and indexes
  *  @param {Context} context @returns {CustomAdapter} */
-function operationsOf(db, scope, prefix, declared, context) {
+function operationsOf(db, scope, namePrefix, declared, context) {
   const isSerial = context.options.advanced?.database?.generateId === 'serial';
   const keyOf = (/** @type {Model} */ { model, modelKey }) => modelKey ?? context.getDefaultModelName(model);
   const referencesIn = (/** @type {Scope} */ own) => (/** @type {string} */ modelKey) =>
-    findReferences(own, prefix, context, modelKey);
+    findReferences(own, namePrefix, context, modelKey);
   const referencesTo = referencesIn(scope);
 
   /** Returns a model's collection, once it has its indexes. @param {Model} request */
   async function open(request) {
-    const rows = db.collection(prefix + request.model);
+    const rows = db.collection(namePrefix + request.model);
     const indexes = indexesOf(context, keyOf(request));
     const key = JSON.stringify([rows.name, indexes]);
     if (!declared.has(key)) declared.set(key, declareIndexes(rows, indexes));
@@ -203,7 +209,7 @@ function operationsOf(db, scope, prefix, declared, context) {
     const lookups = Object.entries(join).filter(([, { on }]) => on.to === 'id');
     if (lookups.length === 0) return rows.list(filterOf(where), options).toArray();
     /** @type {Record<string, string>} */
-    const expand = Object.fromEntries(lookups.map(([model, { on }]) => [fieldOf(on.from), prefix + model]));
+    const expand = Object.fromEntries(lookups.map(([model, { on }]) => [fieldOf(on.from), namePrefix + model]));
     return (await rows.list(filterOf(where), { ...options, expand }).toArray()).map(({ document, expanded }) => ({
       ...document,
       ...Object.fromEntries(lookups.map(([model, { on }]) => [model, expanded[fieldOf(on.from)]])),
@@ -271,7 +277,7 @@ function operationsOf(db, scope, prefix, declared, context) {
     async create(request) {
       const [rows, data] = [await open(request), request.data];
       if (!isSerial || data.id !== undefined) return rows.add(data).catch(markDuplicate);
-      const id = await nextSerialId(db, db.collection(`${prefix}serial_ids`), db.collection(rows.name));
+      const id = await nextSerialId(db, db.collection(`${namePrefix}serial_ids`), db.collection(rows.name));
       return rows.add({ ...data, id }).catch(markDuplicate);
     },
 
@@ -309,7 +315,7 @@ function operationsOf(db, scope, prefix, declared, context) {
 }
 
 /** @param {Coracle} db @param {import('./better-auth.js').CoracleAdapterOptions} [options] */
-export function coracleAdapter(db, { prefix = '', usePlural, debugLogs, ...others } = {}) {
+export function coracleAdapter(db, { prefix: namePrefix = '', usePlural, debugLogs, ...others } = {}) {
   if (typeof db?.collection !== 'function') throw new TypeError('coracleAdapter() needs a client: new Coracle(nodes).');
   const [other] = Object.keys(others);
   if (other) throw new TypeError(`coracleAdapter() has no option "${other}". It has prefix, usePlural and debugLogs.`);
@@ -330,7 +336,7 @@ export function coracleAdapter(db, { prefix = '', usePlural, debugLogs, ...other
       customTransformOutput: ({ data, fieldAttributes }) =>
         fieldAttributes.type === 'number' && typeof data === 'bigint' ? Number(data) : data,
     },
-    adapter: (context) => operationsOf(db, scope, prefix, declared, context),
+    adapter: (context) => operationsOf(db, scope, namePrefix, declared, context),
   })(options);
   return (/** @type {BetterAuthOptions} */ options) => adapterIn(new Scope(db), options);
 }

@@ -1,5 +1,6 @@
 // A store for Keyv. Each entry is a document whose id is the namespace, a colon and the key.
 
+import { isIn, prefix } from '../coracle.js';
 import { repeatAfterFailover } from './repeat.js';
 
 /** @import { Coracle } from '../coracle.js' */
@@ -102,7 +103,7 @@ export class KeyvCoracle {
     const { namespace } = this;
     return inBatches(keys, async (batch) => {
       const ids = await Promise.all(batch.map((key) => idOf(namespace, key)));
-      const found = await this.#entries.list({ id: { in: ids } }, { fields }).toArray();
+      const found = await this.#entries.list({ id: isIn(ids) }, { fields }).toArray();
       const byId = new Map(found.map((entry) => [entry.id, entry]));
       return ids.map((id) => byId.get(id));
     });
@@ -139,13 +140,13 @@ export class KeyvCoracle {
   }
 
   async clear() {
-    const prefix = await prefixOf(this.namespace);
-    await repeatAfterFailover(() => this.#entries.deleteAll({ id: { prefix } }));
+    const filter = { id: prefix(await prefixOf(this.namespace)) };
+    await repeatAfterFailover(() => this.#entries.deleteAll(filter));
   }
 
   /** @param {string} [namespace] */
   async *iterator(namespace = this.namespace) {
-    for await (const entry of this.#entries.list({ id: { prefix: await prefixOf(namespace) } })) {
+    for await (const entry of this.#entries.list({ id: prefix(await prefixOf(namespace)) })) {
       if (isCurrent(entry)) yield [unescapeName(entry.key), entry.value];
     }
   }

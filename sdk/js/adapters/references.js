@@ -2,7 +2,7 @@
 //
 // Children go first. So a deletion that breaks off leaves no row without its parent, and can be repeated.
 
-import { Conflict } from '../coracle.js';
+import { Conflict, isIn } from '../coracle.js';
 import { repeatAfterFailover } from './repeat.js';
 
 /** @import { Collection, JsonPatch } from '../coracle.js' */
@@ -22,7 +22,7 @@ const FILTER_VALUES_MAX = 1000;
 export function filtersFor(field, values) {
   const filters = [];
   for (let i = 0; i < values.length; i += FILTER_VALUES_MAX) {
-    filters.push({ [field]: { in: values.slice(i, i + FILTER_VALUES_MAX) } });
+    filters.push({ [field]: isIn(values.slice(i, i + FILTER_VALUES_MAX)) });
   }
   return filters;
 }

@@ -2,7 +2,6 @@
 
 import { Attempts } from './attempts.js';
 import { segment } from './encode.js';
-import { warnOfHeader } from './errors.js';
 import { Failures, Redirect, errorOfResponse, isDeclinedByNode, unavailable } from './failures.js';
 import { fetchTransport, hasPlainNodeFetch } from './fetch.js';
 import { parse } from './json.js';
@@ -213,7 +212,6 @@ export class Cluster {
     if (predecessor && !this.#predecessors.includes(predecessor) && /^[0-9a-f]{32}$/.test(predecessor)) {
       this.#predecessors = [predecessor, ...this.#predecessors.split(',', PREDECESSORS_MAX - 1)].filter(Boolean).join();
     }
-    warnOfHeader(headers.get('Coracle-Warning'));
     if (status >= 200 && status < 300) {
       return { status, headers, body: isRaw ? text : text === '' ? undefined : parse(text) };
     }

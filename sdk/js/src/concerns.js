@@ -4,6 +4,7 @@ import { FieldsSince } from './fields_since.js';
 import { bothFilters, encodeFilter } from './filter.js';
 import { stringify } from './json.js';
 import { readOf } from './matches.js';
+import { isIn } from './operators.js';
 import { nextTask, onAbort } from './time.js';
 
 /** @import { Coracle } from './client.js' */
@@ -25,7 +26,7 @@ const openQuestions = new WeakMap();
  *  @param {Coracle} db @param {Matches & {fieldsSince: FieldsSince}} matches @param {string[]} ids
  *  @param {AbortSignal} signal */
 export async function findNoMatch(db, matches, ids, signal) {
-  const selection = bothFilters(matches.selection, encodeFilter({ id: { in: ids } }));
+  const selection = bothFilters(matches.selection, encodeFilter({ id: isIn(ids) }));
   const read = readOf({ ...matches, selection, parameters: { ...matches.parameters, limit: 0 } });
   const question = openQuestions.get(db) ?? openQuestion(db);
   const index = question.reads.push(read) - 1;

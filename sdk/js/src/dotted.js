@@ -8,6 +8,7 @@ import { JsonPatch } from './encode.js';
 import { hasCode } from './errors.js';
 import { bothFilters, encodeFilter } from './filter.js';
 import { fetchPage } from './matches.js';
+import { exists } from './operators.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -66,7 +67,7 @@ export async function rejectPathsInDocument(db, path, patch, signal) {
 export async function rejectPathsInMatches(db, matches, patch, options) {
   const pointers = patch.filter(isDotted).map((operation) => operation.path.replace(/[.[].*/s, ''));
   for (const pointer of new Set(pointers)) {
-    const selection = bothFilters(matches.selection, encodeFilter({ [pointer]: { exists: true } }));
+    const selection = bothFilters(matches.selection, encodeFilter({ [pointer]: exists() }));
     const { q, search } = matches.parameters;
     const page = { ...matches, ...options, selection, parameters: { q, search, count: false } };
     try {

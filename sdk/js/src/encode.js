@@ -1,6 +1,6 @@
 // Turns names, documents and patches into the parts of a request.
 
-import { Change, ExactNumber, copyOfPlainData, parse, stringify } from './json.js';
+import { Change, ExactNumber, copyOfPlainData, jsonOf, parse, stringify } from './json.js';
 import { ID, check, checkOptions, describeValue, isOn, localOptionsOf } from './options.js';
 import { shareClass } from './realms.js';
 
@@ -30,9 +30,6 @@ function isRecord(value) {
   const hasOwnTag = Object.prototype.toString.call(value) !== '[object Object]';
   return !hasOwnTag || (!value[Symbol.iterator] && Object.keys(value).length > 0);
 }
-
-/** @param {any} value */
-const jsonOf = (value) => (typeof value?.toJSON === 'function' ? value.toJSON('') : value);
 
 /** Returns a copy of the value, as a node would get it. @param {unknown} value */
 export const copyAsJson = (value, field = '') => copyOfPlainData(value) ?? parse(stringify({ [field]: value }))[field];

@@ -64,20 +64,10 @@ const WARNINGS_MAX = 100;
 /** @type {Set<string>} */
 const printedWarnings = new Set();
 
-/** A process prints each kind of warning once. The kinds are limited, since some have names from a user's input.
+/** A process prints each warning once. Their number is limited, since some have names from a user's input.
  *  @param {string} message */
-export function warnOnce(message, kind = message) {
-  if (printedWarnings.has(kind) || printedWarnings.size === WARNINGS_MAX) return;
-  printedWarnings.add(kind);
+export function warnOnce(message) {
+  if (printedWarnings.has(message) || printedWarnings.size === WARNINGS_MAX) return;
+  printedWarnings.add(message);
   console.warn(`coracle: ${message}`);
-}
-
-/** Prints a node's warnings. @param {string | null} header the value of Coracle-Warning */
-export function warnOfHeader(header) {
-  if (!header) return;
-  try {
-    for (const warning of header.split(',')) warnOnce(warning.trim());
-  } catch {
-    // A program may have replaced console.warn. The response may be that of a commit, so the call must go on.
-  }
 }

@@ -1,13 +1,14 @@
 // Turns a filter into the two forms that nodes take: conditions in a URL, and JSON.
 //
 // A filter means the same in both. In a URL, a number or a boolean also equals its text, so the JSON names that text
-// too. Conditions go into the URL where they can, since that form is shorter. But a URL has no types, so null and the
-// number of a range are sent only in JSON.
+// too. Conditions go into the URL where they can, since that form is shorter. But a URL has no types, so the number
+// of a range is sent only in JSON.
 
 import { copyAsJson, isPlainText, nameOf, stepsOfPath } from './encode.js';
 import { ExactNumber, stringify } from './json.js';
+import { JUNCTIONS, Operators, TAKES_LIST, functionOf, isRelation, keysOf, noValueError } from './operators.js';
 import { TEXT, check, describeValue, isPlainObject } from './options.js';
-import { isDate, isSet } from './realms.js';
+import { isDate } from './realms.js';
 
 /** `conditions` and `rest` together are the filter, and so is `whole` alone.
  *  @typedef {object} Selection
@@ -19,21 +20,15 @@ import { isDate, isSet } from './realms.js';
  *  with the same meaning.
  *  @typedef {{entry: [string, unknown], url?: string[]}} Part */
 
-/** Where a filter stands. An `alternative` is directly in the outermost $or, and an `element` anywhere in an `any`.
+/** Where a filter stands. An `alternative` is directly in the outermost $or, and an `element` anywhere in some().
  *  @typedef {'top' | 'alternative' | 'nested' | 'element'} Place */
 
 const LIST_VALUES_MAX = 10_000;
-const JUNCTIONS = ['$and', '$or', '$not'];
-const TAKES_LIST = ['in', 'notIn', 'containsAny', 'inCaseless'];
 const TAKES_BOOLEAN = ['exists', 'isNull'];
 const TAKES_TEXT = ['prefix', 'startsWith', 'endsWith', 'eqCaseless', 'inCaseless'];
 export const COMPARES = ['lt', 'lte', 'gt', 'gte'];
-const SEARCHES = ['contains', 'notContains', 'containsAny'];
 const NEGATES = ['ne', 'notIn', 'notContains'];
 const TAKES_FIELD = ['eqField', 'neField', 'ltField', 'lteField', 'gtField', 'gteField'];
-const OPERATORS = [
-  'eq', 'ne', 'any', ...TAKES_LIST, ...TAKES_BOOLEAN, ...TAKES_TEXT, ...TAKES_FIELD, ...COMPARES, ...SEARCHES,
-];
 
 /** The Selection of a program's filter. Most requests send only its conditions, so it makes the JSON on demand. */
 class EncodedFilter {
@@ -101,15 +96,9 @@ function joinParts(parts) {
   return { $and: parts.map(({ entry }) => Object.fromEntries([entry])) };
 }
 
-/** @param {object} object */
-function keysOf(object) {
-  const symbol = Object.getOwnPropertySymbols(object).find((key) => ({}).propertyIsEnumerable.call(object, key));
-  if (symbol) throw new TypeError(`The filter has the key ${String(symbol)}. Fields and operators are strings.`);
-  return Object.keys(object);
-}
-
 /** @param {any} filter @param {Place} place @returns {Part[]} */
 function partsOf(filter, place) {
+  if (place === 'element' && filter instanceof Operators) return partsOfOperators(undefined, filter, place);
   if (!isPlainObject(filter)) {
     throw new TypeError(`The filter is ${describeValue(filter)}, but must be an object, such as { status: "open" }.`);
   }
@@ -120,44 +109,76 @@ function partsOf(filter, place) {
       parts.push(junctionPart(key, value, place));
     } else if (isRelation(key, value)) {
       parts.push(relationPart(value, place));
-    } else if (isPlainObject(value)) {
-      const operators = keysOf(value);
-      if (operators.length === 0) throw new TypeError(`The filter on "${key}" has no operator.`);
-      // The common range is one part, since two parts on one field need an $and.
-      if (operators.every((operator) => COMPARES.includes(operator) && Number.isFinite(value[operator]))) {
-        parts.push({ entry: /** @type {Part['entry']} */ ([key, { ...value }]) });
-        continue;
-      }
-      for (const operator of operators) parts.push(conditionPart(key, operator, value[operator], place));
-    } else if (place === 'element' && OPERATORS.includes(key)) {
-      parts.push(conditionPart(undefined, key, value, place));
-    } else if (Array.isArray(value)) {
-      throw new TypeError(`The filter on "${key}" is an array. Write { in: … } or { eq: … }.`);
-    } else if (value === null) {
-      // This matches as isNull does. But only in this form can a node refuse a change by an unset variable.
-      parts.push({ entry: /** @type {Part['entry']} */ ([key, null]) });
+    } else if (typeof value === 'object' && value instanceof Operators) {
+      for (const part of partsOfOperators(key, value, place)) parts.push(part);
+    } else if (value === null || value === undefined) {
+      throw noValueError(`The filter on "${key}"`, value, 'eq');
+    } else if (isContainer(value)) {
+      throw containerError(key, value);
     } else {
-      parts.push(conditionPart(key, 'eq', value, place));
+      parts.push(scalarPart(key, 'eq', value, place));
     }
   }
   return parts;
 }
 
-/** Yields each operator of a valid filter, with the path of its field. It leaves out those of a $has.
- *  @param {any} filter @param {string[]} parent the path of the array, inside an `any`
+/** @param {string | undefined} field none if the operators test an element itself
+ *  @param {Operators} operators @param {Place} place @returns {Part[]} */
+function partsOfOperators(field, { conditions }, place) {
+  const range = field !== undefined && numericRange(conditions);
+  if (range) return [{ entry: [field, range] }];
+  return conditions.map(([operator, operand]) => conditionPart(field, operator, operand, place));
+}
+
+/** The common range is one part, since two parts on one field need an $and. Returns nothing for other conditions.
+ *  @param {Operators['conditions']} conditions */
+function numericRange(conditions) {
+  /** @type {Record<string, number>} */
+  const range = {};
+  for (const [operator, operand] of conditions) {
+    if (!Number.isFinite(operand) || !COMPARES.includes(operator) || operator in range) return undefined;
+    range[operator] = operand;
+  }
+  return range;
+}
+
+/** An object in a field's place may come from a user. So it is never read as operators, and the error shows only
+ *  those of its keys that name one. @param {string} field @param {any} value a plain object or an array */
+function containerError(field, value) {
+  const subject = `The filter on "${field}" is ${describeValue(value)}.`;
+  if (Array.isArray(value)) {
+    return new TypeError(`${subject} Write isIn(array) for any of its values, or eq(array) to compare whole arrays.`);
+  }
+  const callOf = (/** @type {string} */ operator) => {
+    if (operator === 'isNull') return value.isNull === false ? 'isNotNull()' : 'isNull()';
+    const isShown = typeof value[operator] === 'boolean' || typeof value[operator] === 'number';
+    return `${functionOf(operator)}(${isShown ? value[operator] : '…'})`;
+  };
+  const calls = Object.keys(value).filter(functionOf).map(callOf).join('.');
+  return new TypeError(
+    `${subject} Only functions are operators, so import them from 'coracle' and write ${calls || 'one such as gt(5)'}. ` +
+      `To compare whole objects, write eq(object). A nested field has a path, such as "${field}.city".`,
+  );
+}
+
+/** Yields each condition of a valid filter, with the path of its field. It leaves out those of a $has.
+ *  @param {any} filter @param {string[]} steps the path of the array, inside some()
  *  @returns {Generator<{steps: string[], operator: string, operand: unknown}>} */
-export function* operatorsIn(filter, parent = []) {
+export function* operatorsIn(filter, steps = []) {
+  if (filter instanceof Operators) {
+    for (const [operator, operand] of filter.conditions) {
+      if (operator === 'any') yield* operatorsIn(operand, steps);
+      else yield { steps, operator, operand };
+    }
+    return;
+  }
   for (const [key, value] of Object.entries(filter)) {
     if (JUNCTIONS.includes(key)) {
-      for (const inner of [value].flat()) yield* operatorsIn(inner, parent);
-    } else if (!isPlainObject(value)) {
-      if (parent.length > 0 && OPERATORS.includes(key)) yield { steps: parent, operator: key, operand: value };
+      for (const inner of [value].flat()) yield* operatorsIn(inner, steps);
+    } else if (value instanceof Operators) {
+      yield* operatorsIn(value, [...steps, ...stepsOfPath(key)]);
     } else if (!isRelation(key, value)) {
-      const steps = [...parent, ...stepsOfPath(key)];
-      for (const [operator, operand] of Object.entries(value)) {
-        if (operator === 'any') yield* operatorsIn(operand, steps);
-        else yield { steps, operator, operand };
-      }
+      yield { steps: [...steps, ...stepsOfPath(key)], operator: 'eq', operand: value };
     }
   }
 }
@@ -172,7 +193,8 @@ export const keyOfField = (name) => (JUNCTIONS.includes(name) ? `/${name}` : nam
 /** @param {string} key @param {unknown} value @param {Place} place @returns {Part} */
 function junctionPart(key, value, place) {
   const inner = place === 'element' ? place : place === 'top' && key === '$or' ? 'alternative' : 'nested';
-  if (key === '$not' && isPlainObject(value)) return { entry: [key, joinParts(partsOf(value, inner))] };
+  const isFilter = isPlainObject(value) || (place === 'element' && value instanceof Operators);
+  if (key === '$not' && isFilter) return { entry: [key, joinParts(partsOf(value, inner))] };
   if (key === '$not' || !Array.isArray(value)) {
     const takes = key === '$not' ? 'a filter' : 'an array of filters';
     throw new TypeError(`${key} takes ${takes}, not ${describeValue(value)}. For a field of that name, write "/${key}".`);
@@ -184,12 +206,9 @@ function junctionPart(key, value, place) {
   return { entry, url: filters.length > 0 ? filters.flatMap(([part]) => part.url ?? []) : ['id:exists=false'] };
 }
 
-/** Without `one` or `many`, $has is a field. @param {string} key @param {any} value */
-export const isRelation = (key, value) => key === '$has' && isPlainObject(value) && ('one' in value || 'many' in value);
-
 /** @param {Record<string, unknown>} relation @param {Place} place @returns {Part} */
 function relationPart(relation, place) {
-  if (place === 'element') throw new TypeError('any does not take $has. Put a * into its field by, as in "tagIds.*".');
+  if (place === 'element') throw new TypeError('some() takes no $has. Put a * into its field by, as in "tagIds.*".');
   const kind = 'one' in relation ? 'one' : 'many';
   const unknown = keysOf(relation).find((name) => ![kind, 'by', 'filter'].includes(name));
   if (unknown !== undefined) throw new TypeError(`$has with ${kind} takes only by and filter, but has "${unknown}".`);
@@ -201,8 +220,12 @@ function relationPart(relation, place) {
 /** @param {string | undefined} field none if the operator tests an element itself
  *  @param {string} operator @param {any} operand @param {Place} place @returns {Part} */
 function conditionPart(field, operator, operand, place) {
-  const name = field ?? 'any';
-  if (operator.includes(':')) throw new TypeError(`The filter on "${name}" has the unknown operator "${operator}".`);
+  const name = field ?? 'an element';
+  // A node would take the operator for a field of the element, and the object for that field's operators.
+  if (field === undefined && (operator === 'any' || isPlainObject(operand))) {
+    const call = `${functionOf(operator)}(…)`;
+    throw new TypeError(`some() cannot test the element itself with this ${call}. Write { 'FIELD.*': ${call} }.`);
+  }
   if (operator === 'any') return { entry: entryOf(field, operator, joinParts(partsOf(operand, 'element'))) };
   if (TAKES_FIELD.includes(operator)) {
     return { entry: entryOf(field, operator, check(`The field for ${operator} on "${name}"`, TEXT, operand)) };
@@ -217,20 +240,18 @@ function conditionPart(field, operator, operand, place) {
  *  @param {string | undefined} field @param {string} operator @param {any} operand @param {Place} place
  *  @returns {Part} */
 function scalarPart(field, operator, operand, place) {
-  const name = field ?? 'any';
-  const isList = TAKES_LIST.includes(operator) && (Array.isArray(operand) || isSet(operand));
-  const values = (isList ? [...operand] : [operand]).map((value) => checkedOperand(name, operator, value));
-  // A node would see a list of one value, which excludes nothing if that is null or a text such as "ada,bob".
+  const name = field ?? 'an element';
+  const isList = TAKES_LIST.includes(operator) && Array.isArray(operand);
+  const values = (isList ? operand : [operand]).map((value) => checkedOperand(name, operator, value));
+  // A node would see a list of one value, which excludes nothing if that is a text such as "ada,bob".
   if (!isList && TAKES_LIST.includes(operator)) {
-    const given = describeValue(operand);
-    throw new TypeError(`The filter on "${name}" has ${given} in place of the list for ${operator}. Pass an array.`);
+    const [given, call] = [describeValue(operand), functionOf(operator)];
+    throw new TypeError(`The filter on "${name}" has ${given} in place of the list for ${call}. Pass an array.`);
   }
   if (COMPARES.includes(operator) && typeof values[0] !== 'string') {
     return { entry: entryOf(field, operator, copyAsJson(operand, name)) };
   }
-  if (place === 'nested' || place === 'element' || values.includes(null)) {
-    return { entry: widenedEntry(field, operator, values, isList) };
-  }
+  if (place === 'nested' || place === 'element') return { entry: widenedEntry(field, operator, values, isList) };
   return new UrlCondition(name, operator, values, isList, place === 'alternative' ? ':or' : '');
 }
 
@@ -243,7 +264,7 @@ const entryOf = (field, operator, operand) =>
  *  @returns {Part['entry']} */
 function widenedEntry(field, operator, values, isList) {
   const entryWith = (/** @type {unknown[]} */ some) => entryOf(field, operator, isList ? some : some[0]);
-  const texts = values.filter((value) => typeof value !== 'string' && value !== null).map((value) => stringify(value));
+  const texts = values.filter((value) => typeof value !== 'string').map((value) => stringify(value));
   if (texts.length === 0 || TAKES_BOOLEAN.includes(operator)) return entryWith(values);
   if (field !== undefined) {
     const withList = operator === 'eq' ? 'in' : operator === 'ne' ? 'notIn' : operator;
@@ -280,19 +301,17 @@ function conditionInUrl(field, operator, values, suffix) {
  *  @param {any} value */
 function checkedOperand(field, operator, value) {
   if ((typeof value === 'string' || typeof value === 'number') && !TAKES_BOOLEAN.includes(operator)) return value;
-  const advice = adviceOnOperand(field, operator, value);
-  if (advice) throw new TypeError(`The filter on "${field}" has ${describeValue(value)} for ${operator}. ${advice}`);
-  return isDate(value) ? value.toJSON() : value;
+  const advice = adviceOnOperand(operator, value);
+  if (!advice) return isDate(value) ? value.toJSON() : value;
+  const call = functionOf(operator) ?? operator;
+  throw new TypeError(`The filter on "${field}" has ${describeValue(value)} for ${call}. ${advice}`);
 }
 
-/** Returns nothing if the operator takes the value.
- *  @param {string} field @param {string} operator @param {any} value */
-function adviceOnOperand(field, operator, value) {
-  if (value === undefined) return 'Give it a value, or leave the field out.';
+/** Returns nothing if the operator takes the value. @param {string} operator @param {any} value */
+function adviceOnOperand(operator, value) {
   if (TAKES_BOOLEAN.includes(operator)) return typeof value === 'boolean' ? '' : 'Use true or false.';
-  if (value === null && SEARCHES.includes(operator)) return `To find null in an array, filter on "${field}.*" with eq.`;
-  // A node would compare with the text "null" or "false", which is greater than any date.
-  if (value === null || typeof value === 'boolean') {
+  // A node would compare with the text "false", which is greater than any date.
+  if (typeof value === 'boolean') {
     const needsText = COMPARES.includes(operator) || TAKES_TEXT.includes(operator);
     return needsText ? 'Use a string, a number or a date, or leave the condition out.' : '';
   }
@@ -301,5 +320,5 @@ function adviceOnOperand(field, operator, value) {
     return COMPARES.includes(operator) && value.toJSON().startsWith('+') ? 'Use a date up to the year 9999.' : '';
   }
   const isScalar = ['string', 'number', 'bigint'].includes(typeof value) || value instanceof ExactNumber;
-  return isScalar ? '' : 'Use a string, a number, a boolean, a date or null.';
+  return isScalar ? '' : 'Use a string, a number, a boolean or a date.';
 }

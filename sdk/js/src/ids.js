@@ -1,5 +1,6 @@
 // getMany(): any number of documents by their ids.
 
+import { isIn } from './operators.js';
 import { ID, check } from './options.js';
 
 /** @import { Kind } from './options.js' */
@@ -23,7 +24,7 @@ export async function getByIds(given, list) {
   const values = [...new Set(ids)];
   const found = new Map();
   for (let start = 0; start < values.length; start += IDS_PER_LIST) {
-    const documents = await list({ id: { in: values.slice(start, start + IDS_PER_LIST) } });
+    const documents = await list({ id: isIn(values.slice(start, start + IDS_PER_LIST)) });
     for (const document of documents) found.set(String(document.id), document);
   }
   return ids.map((id) => found.get(id));

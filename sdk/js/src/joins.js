@@ -2,8 +2,9 @@
 // documents.
 
 import { copyAsJson, nameOf, stepsOfPath } from './encode.js';
-import { encodeInnerFilter, isRelation } from './filter.js';
+import { encodeInnerFilter } from './filter.js';
 import { modelOf, reviveDocument } from './model.js';
+import { isRelation } from './operators.js';
 import {
   ANY, COUNT, FIELDS, SORTING, TEXT, check, checkOptions, isPlainObject, localOptionsOf, orNull,
 } from './options.js';

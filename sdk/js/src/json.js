@@ -1,6 +1,7 @@
 // JSON that keeps all digits.
 
 import { isoTextOf } from './iso_times.js';
+import { Operators } from './operators.js';
 import { shareClass } from './realms.js';
 import { newId } from './time.js';
 
@@ -178,10 +179,21 @@ function objectLoss(value) {
   return `JSON would store this ${value.constructor?.name || kind} as {}. Convert it, or give it a toJSON().`;
 }
 
+const ONLY_IN_FILTER = "Operators such as gt() work only in a filter, as a field's condition.";
+
+/** Returns the result of the value's toJSON(), if it has one. That of an operator is only for saving a filter.
+ *  @param {any} value */
+export function jsonOf(value) {
+  if (typeof value?.toJSON !== 'function') return value;
+  if (value instanceof Operators) throw new TypeError(ONLY_IN_FILTER);
+  return value.toJSON('');
+}
+
 /** Says why JSON would lose or change a value, if it would. Most would become null, which removes a field in a patch.
  *  @param {any} holder @param {string} field @param {any} value the result of toJSON(), if there is one */
 function valueLoss(holder, field, value) {
   if (value instanceof Change) return 'increment(), include(), exclude() and setTo() work only in a patch.';
+  if (holder[field] instanceof Operators) return ONLY_IN_FILTER;
   if (value === null) return Number.isNaN(holder[field]?.valueOf?.()) ? 'The date is invalid.' : undefined;
   if (value === undefined) return Array.isArray(holder) ? 'An array cannot hold undefined. Use null.' : undefined;
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : `JSON has no ${value}.`;

@@ -6,7 +6,7 @@
 
 import { pointerStep } from './encode.js';
 import { CoracleError } from './errors.js';
-import { ExactNumber, stringify } from './json.js';
+import { ExactNumber, jsonOf, stringify } from './json.js';
 import { setField } from './patch.js';
 import { isDate } from './realms.js';
 import {
@@ -167,7 +167,7 @@ function withOwnRules(schema, structure) {
 // ---- The structure
 
 /** Returns what JSON would store for an instance of a class, but keeps a Date. @param {any} value */
-const storedForm = (value) => (typeof value?.toJSON === 'function' && !isDate(value) ? value.toJSON('') : value);
+const storedForm = (value) => (typeof value?.toJSON === 'function' && !isDate(value) ? jsonOf(value) : value);
 
 /** @param {any} value */
 function isObject(value) {
@@ -179,7 +179,7 @@ function isObject(value) {
 const SCALARS = {
   string(value, run) {
     if (typeof value === 'string') return value;
-    const text = value?.toJSON?.('');
+    const text = jsonOf(value);
     return typeof text === 'string' ? text : run.failType('a string', value);
   },
   number(value, run) {

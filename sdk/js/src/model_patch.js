@@ -7,7 +7,7 @@ import {
   ELEMENTS, JsonPatch, copyAsJson, encodePatch, isPosition, operationsOfMerge, pointerStep, setTo, stepsOfPath,
 } from './encode.js';
 import { hasCode } from './errors.js';
-import { Change } from './json.js';
+import { Change, jsonOf } from './json.js';
 import { idForCreation, modelOf, normalized } from './model.js';
 import {
   containsRules, describeSteps, hasOwnRules, inspect, isKeyOfRecord, mayBeMissing, violationOf, withValueAt,
@@ -105,7 +105,7 @@ function withStoredNulls(schemas, changes) {
 function changesForModel(collection, changes) {
   const model = modelOf(collection);
   if (!containsNull(model) || changes instanceof JsonPatch) return changes;
-  const json = typeof changes?.toJSON === 'function' ? changes.toJSON('') : changes;
+  const json = jsonOf(changes);
   const isInstance = Object.prototype.toString.call(json) === '[object Object]' && !isPlainObject(json);
   const fields = isInstance && !(json instanceof Change) ? { ...json } : json;
   const result = withStoredNulls([model], fields);

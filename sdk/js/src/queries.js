@@ -48,7 +48,7 @@ const NO_SCORES = { withScore: refused('Only list() and page() return scores') }
 const DEFAULT_LIMITS = { list: Infinity, page: 100, paginate: 100, first: 1 };
 export const READ_CALLS = {
   get: documentOptionsOf('get()', { expand: EXPAND, ...DERIVED }),
-  getMany: optionsOf('getMany()', {}, 'It returns whole documents. list({ id: { in: ids } }) takes more options.'),
+  getMany: optionsOf('getMany()', {}, 'It returns whole documents. list({ id: isIn(ids) }) takes more options.'),
   first: listOptionsOf('first()', { ...LISTING, ...NO_SCORES, limit: refused('Use list() for several documents') }),
   list: listOptionsOf('list()', LISTING),
   page: listOptionsOf('page()', LISTING),
@@ -118,7 +118,7 @@ export function countQuery(collection, filter, given) {
 function encodeHaving(given, periods) {
   if (given === undefined) return undefined;
   const having = encodeInnerFilter(given);
-  for (const { steps } of periods ? operatorsIn(having) : []) {
+  for (const { steps } of periods ? operatorsIn(given) : []) {
     if (![periods?.field, `group.${periods?.field}`].includes(steps.join('.'))) continue;
     throw new TypeError(`having cannot choose among the periods of "${periods?.field}". Use the filter for that.`);
   }

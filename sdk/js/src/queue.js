@@ -4,6 +4,7 @@ import { jsonPatch, segment } from './encode.js';
 import { hasCode, isMismatch } from './errors.js';
 import { PUSH, newJob } from './job.js';
 import { jobModel } from './model.js';
+import { exists } from './operators.js';
 import { FUNCTION, POSITIVE, check, checkOptions, optionsOf } from './options.js';
 import { startTask } from './task.js';
 import { QueueWorker } from './worker.js';
@@ -50,7 +51,7 @@ export class Queue {
   /** @type {api.Queue<any>['retryAll']} */
   async retryAll(options) {
     const { signal } = checkOptions(RETRY_ALL_OPTIONS, options);
-    const failed = { state: 'failed', due: { exists: true }, tries: { exists: true } };
+    const failed = { state: 'failed', due: exists(), tries: exists() };
     return this.jobs.patchAll(failed, jsonPatch(retryPatch()), { signal });
   }
 

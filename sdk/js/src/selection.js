@@ -28,8 +28,8 @@ export function matchesOf(call, collection, filter, options) {
   for (const { steps, operator, operand } of operatorsIn(filter)) {
     if (operator !== 'ne' || !Array.isArray(operand)) continue;
     throw new TypeError(
-      `The filter of ${call}() on "${steps.join('.')}" has an array for ne. For several values, use notIn. ` +
-        'To compare with the whole array, use $not with eq.',
+      `The filter of ${call}() on "${steps.join('.')}" has an array for ne. For several values, use notIn(). ` +
+        'To compare with the whole array, use $not with eq().',
     );
   }
   refuseOrderOfDurations(collection, {}, filter, sort);

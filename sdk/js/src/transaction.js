@@ -15,6 +15,7 @@ import {
   modelOf, reviveDocument,
 } from './model.js';
 import { checkPatched, encodeModelPatch, replacesObjectsInArray, withUnknownInArrays } from './model_patch.js';
+import { trustedFilter } from './operators.js';
 import {
   ADDING, COUNT, DELETING, EXPIRY, FIELD_NAMES, ID, NO_JOINS, NO_MATCH, PATCHING, PUTTING, check, checkOptions,
   documentOptionsOf, innerOptionsOf, isOn, localOptionsOf, optionsOf, orNull, orWord, refuseOptions, refused,
@@ -785,7 +786,7 @@ export class Transaction {
       /** A document that fails `where` counts as missing, which the commit reports. No error may tell more of it.
        *  @param {unknown} error @param {api.Id} id @param {Write} write */
       const throwIfMatching = async (error, id, { filter }) => {
-        if (!filter || (await list(filterOfDocument(id, filter), beforeWrites)).length > 0) throw error;
+        if (!filter || (await list(filterOfDocument(id, trustedFilter(filter)), beforeWrites)).length > 0) throw error;
       };
 
       const replacing = own.filter(({ step }) => replacesObjectsInArray(collection, step.write.body));

@@ -23,6 +23,7 @@ import { Lease, RENEW_AFTER } from './lease.js';
 import { Lock } from './lock.js';
 import { fetchPage } from './matches.js';
 import { reviveDocument } from './model.js';
+import { exists, lte, prefix } from './operators.js';
 import { refuseOptions } from './options.js';
 import { allPages } from './queries.js';
 import { newId, now } from './time.js';
@@ -33,10 +34,11 @@ import { Watch } from './watch.js';
 /** @import { Collection } from './collection.js' */
 
 const UNFINISHED = 'Its worker did not finish it.';
-/** Without `exists`, a node would refuse to claim a job to which a program has given an error that is no string. */
-const NO_SUSPECT = { $or: [{ error: { exists: false } }, { error: { ne: UNFINISHED } }] };
+/** A program may give a job any value as its error. With ne(), or without exists(), a node would find some of these
+ *  ambiguous, and refuse every claim while that job is the first. */
+const NO_SUSPECT = { $or: [{ error: exists(false) }, { $not: { error: prefix(UNFINISHED) } }] };
 /** A collection of the queue's name may have documents that are no jobs. */
-const READY_JOB = { state: 'ready', $or: [{ tries: { exists: true } }, { data: { exists: true } }] };
+const READY_JOB = { state: 'ready', $or: [{ tries: exists() }, { data: exists() }] };
 // The claims of a busy worker differ only in `due`, so the rest of their filters is encoded once.
 const ANY_READY_JOB = encodeFilter(READY_JOB);
 const UNSUSPECTED_READY_JOB = encodeFilter({ ...READY_JOB, $and: [NO_SUSPECT] });
@@ -185,13 +187,13 @@ export class QueueWorker {
   }
 
   #claimableDue() {
-    return now() < this.#skipped.until ? { lte: Date.now(), gt: this.#skipped.due } : { lte: Date.now() };
+    return now() < this.#skipped.until ? lte(Date.now()).gt(this.#skipped.due) : lte(Date.now());
   }
 
   /** @param {string} encoded @param {boolean} takesSuspects @param {AbortSignal} [signal] */
   async #sendClaim(encoded, takesSuspects, signal) {
     const { conditions, rest } = takesSuspects ? ANY_READY_JOB : UNSUSPECTED_READY_JOB;
-    const filter = stringify({ due: this.#claimableDue(), ...rest });
+    const filter = stringify({ due: this.#claimableDue().toJSON(), ...rest });
     const path = this.#jobs.path + query({ sort: 'due', limit: 1, filter }, conditions);
     // A node does not remember that a key has found nothing, so a late copy could claim a job that nobody runs.
     const headers = this.#fieldsSince.headers(newAttemptId());
@@ -288,7 +290,7 @@ export class QueueWorker {
     const busy = new Set(this.#running.values());
     const own = this.#alive?.name;
     const parameters = { fields: 'id,state,worker,tries,due', with: 'revision', count: false };
-    const selection = encodeFilter({ state: 'running', due: { exists: true }, tries: { exists: true } });
+    const selection = encodeFilter({ state: 'running', due: exists(), tries: exists() });
     const wanted = { name: this.#jobs.name, selection, parameters, limit: Infinity, signal };
     const { documents: running } = await allPages(wanted, (page) => fetchPage(this.#db, page));
     const workers = this.#db.collection(`${this.#jobs.name}.workers`).list({}, { fields: 'id', signal });

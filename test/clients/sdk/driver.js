@@ -5,9 +5,13 @@ import { createInterface } from 'node:readline';
 
 // conftest.py names the joined file, since the tests in JavaScript have the sources.
 const client = process.env.CORACLE_CLIENT_JS ?? '../../../sdk/js/coracle.js';
-const { Coracle, CoracleError, ExactNumber, exclude, include, increment, jsonPatch, setTo } = await import(client);
+const coracle = await import(client);
+const { Coracle, CoracleError, ExactNumber, exclude, include, increment, jsonPatch, setTo, trustedFilter } = coracle;
 
 const VALUES = {
+  // The module has the first function of a chain, and each result has the next.
+  $operators: (calls) => calls.reduce((chain, [name, ...given]) => chain[name](...given), coracle),
+  $trustedFilter: trustedFilter,
   $increment: ([value, bounds]) => increment(value, bounds),
   $include: include,
   $exclude: exclude,
