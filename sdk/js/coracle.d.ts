@@ -1,20 +1,22 @@
 // The interface of Coracle's JavaScript client. docs/clients.md is its manual.
 
+import type { Filter, UntypedFilter } from './filters.js';
 import type {
-  AnyCollection, CheckedFilter, Compute, Computed, Deriving, DocumentIn, Joined, JoiningOnly, Joins, Queried,
-  QueriedFilter, Relation,
+  AnyCollection, CheckedFilter, Compute, Computed, Deriving, DocumentIn, Joined, JoinedField, JoiningOnly, Joins,
+  Queried, QueriedFilter, Relation,
 } from './joins.js';
 import type {
   Checked, CheckedGrouping, CollectionFor, Expands, Found, Grouping, HasModel, HasNoModel, Listing, Model, ModelField,
   ModelFilter, ModelGroup, ModelKey, ModelTarget, OutputOf, RankedGrouping, Selected, Timestamp, Written,
 } from './models.js';
 
+export * from './filters.js';
 export type { Compute, Expression, Join, Joins, Relation } from './joins.js';
 export type { CollectionOf, DocumentOf, DraftOf, Model, ModelCollection, ModelField, ModelFilter } from './models.js';
 // tsc must name these when a program exports a model, a result or a method.
 export type {
-  AnyCollection, CheckedFilter, Computed, Derived, Deriving, DocumentIn, IfJoined, Joined, Joining, JoiningOnly, JoinsIf,
-  MayJoin, Queried, QueriedFilter, WithJoins,
+  AnyCollection, CheckedFilter, Computed, Derived, Deriving, DocumentIn, IfJoined, Joined, JoinedField, Joining,
+  JoiningOnly, JoinsIf, MayJoin, Queried, QueriedFilter, WithJoins,
 } from './joins.js';
 export type {
   Checked, CheckedGrouping, CollectionFor, Expands, Extreme, Found, Grouping, HasModel, HasNoModel, Listing, ModelGroup,
@@ -621,71 +623,9 @@ export type Upsert<N, K, More = unknown, Create = BesideKey<N, keyof K>> = {} ex
 type Some<V> = V | readonly V[];
 type Name<T> = (keyof T & string) | 'id';
 /** A path such as `address.city` or `comments.*.by`, of which only the first name is checked; or a JSON pointer. */
-type Path<T> = `${Name<T>}.${string}` | `/${string}`;
+export type Path<T> = `${Name<T>}.${string}` | `/${string}`;
 export type Field<T> = Name<T> | Path<T>;
 type Order<T> = Some<Field<T> | `-${Field<T>}`>;
-type Operand<V> = unknown extends V ? string | Numeric | boolean | null | Date
-  : V extends Numeric ? Numeric
-  : V extends string | Date ? string | Date
-  : Extract<V, boolean | null>;
-type Bound<V> = Exclude<Operand<V>, boolean | null>;
-type Values<V> = readonly V[] | ReadonlySet<V>;
-type Part<V> = unknown extends V ? Operand<V> : V extends readonly (infer Element)[] ? Operand<Element> : string;
-type Whole<V> = unknown extends V ? object : Readonly<Exclude<Extract<V, object>, Numeric | Date>>;
-type ElementFilter<V> = unknown extends V ? Record<string, unknown>
-  : V extends readonly (infer Element)[]
-    ? NonNullable<Element> extends string | Numeric | boolean | Date | readonly unknown[] ? Nested<Operators<Element>>
-    : Conditional<NonNullable<Element>>
-  : never;
-
-/** `Other` has the fields with which this one can be compared. */
-export interface Operators<V, Other = string> {
-  /** Arrays and objects are compared whole. Unlike a plain `null`, `eq: null` matches no missing field. */
-  eq?: Operand<V> | Whole<V>;
-  /** Also matches a missing field, except for `ne: null`. A change by filter takes no array here. */
-  ne?: Operand<V> | Whole<V> | null;
-  lt?: Bound<V>;
-  lte?: Bound<V>;
-  gt?: Bound<V>;
-  gte?: Bound<V>;
-  in?: Values<Operand<V>>;
-  notIn?: Values<Operand<V> | null>;
-  contains?: NonNullable<Part<V>>;
-  notContains?: NonNullable<Part<V>>;
-  containsAny?: Values<NonNullable<Part<V>>>;
-  prefix?: string;
-  startsWith?: string;
-  endsWith?: string;
-  exists?: boolean;
-  /** Null or missing. */
-  isNull?: boolean;
-  /** Equal but for case, in every alphabet. Accents count. */
-  eqCaseless?: string;
-  inCaseless?: Values<string>;
-  /** These compare with another field of the document. If either is missing or null, only `neField` matches. */
-  eqField?: Other;
-  neField?: Other;
-  ltField?: Other;
-  lteField?: Other;
-  gtField?: Other;
-  gteField?: Other;
-  /** One element of the array meets this whole filter. Operators without a field test the element itself. */
-  any?: ElementFilter<V>;
-}
-
-/** Mapped so, operators are compared by their fields and not by `V`. Those for a `Date` then fit `Date | string`. */
-type Condition<V, Other> = Operand<V> | (undefined extends V ? null : never) | Partial<Required<Operators<V, Other>>>;
-/** These keys are always operators. A field of such a name needs a JSON pointer, such as `/$not`. */
-type Junction = '$and' | '$or' | '$not';
-type ByField<T> = { [K in keyof T as Exclude<K, Junction>]?: Condition<T[K], Field<T>> }
-  & { [P in Path<T>]?: Condition<unknown, Field<T>> };
-type Nested<F> = F & { $and?: readonly Nested<F>[]; $or?: readonly Nested<F>[]; $not?: Nested<F> };
-type Conditional<T> = string extends keyof T ? Record<string, unknown> : Nested<ByField<T>>;
-/** All entries must hold. A value that is `undefined` throws a TypeError. Changes by filter, `changes` and `live`
- *  take no `$has`. */
-export type Filter<T> = string extends keyof T ? Record<string, unknown>
-  : Nested<ByField<Stored<T>> & { $has?: Relation }>;
-
 /** `Filter<T>` stands beside it for code in which `T` is a type parameter. */
 type JoinedFilter<T, J, X> = Filter<T> | Filter<Queried<T, J, X>>;
 
@@ -711,7 +651,8 @@ export interface ListOptions<T> extends RankedSearch<T>, Abortable {
   /** The default is all documents. */
   limit?: number | undefined;
   offset?: number | undefined;
-  /** Return only these fields. The documents' type does not show that. */
+  /** Return only these fields. The documents' type does not show that. Each join of documents then needs a name here,
+   *  such as `'author.name'` or `'author'`, or its own `fields`. */
   fields?: Some<Field<T>> | undefined;
 }
 
@@ -765,7 +706,7 @@ export interface QueryPlan {
     name: string; kind: string; collection: string; by: string; method: string; index: string | null; lookups: number;
     examined: number; collected?: boolean; advice: string | null;
   }[];
-  /** Names a path that leads through an array without a `*`, or a join that contradicts a reference. */
+  /** Names a path that leads through an array without a `*`. */
   warning?: string;
 }
 
@@ -816,8 +757,8 @@ export interface GroupOptions<T> extends RankedSearch<T>, Abortable {
   avg?: Some<Field<T>>;
   /** Columns, such as `'-count'` or `'sum.billed'`. */
   sort?: Some<string>;
-  /** A filter on the same columns, such as `{ 'sum.billed': { gt: 100 } }`. It applies before `limit` and `offset`. */
-  having?: Record<string, unknown> | undefined;
+  /** A filter on the same columns, such as `{ 'sum.billed': gt(100) }`. It applies before `limit` and `offset`. */
+  having?: UntypedFilter | undefined;
   collation?: 'caseless';
   limit?: number;
   offset?: number;
@@ -909,8 +850,8 @@ type Inner<Options> = Given<Omit<Options, 'signal'>>;
 /** A transaction cannot check a ranked search. */
 type Unranked<Options> = Given<Omit<Options, 'signal' | 'match' | 'words'>>;
 /** `F`, if it names fields of the collection `C`. A constraint would bind the type arguments of the other overloads too. */
-type FieldIn<C, F> = F extends ModelField<DocumentIn<C>> ? F : ModelField<DocumentIn<Given<C>>>;
-type JoinedListing<Options, C, J, F, X> = Checked<Options, Queried<DocumentIn<Given<C>>, J, X>, FieldIn<C, F>> &
+type FieldIn<C, F, J = {}> = F extends ModelField<DocumentIn<C>> | JoinedField<J> ? F : ModelField<DocumentIn<Given<C>>>;
+type JoinedListing<Options, C, J, F, X> = Checked<Options, Queried<DocumentIn<Given<C>>, J, X>, FieldIn<C, F, J>> &
   JoiningOnly<DocumentIn<Given<C>>, J, X>;
 
 declare const result: unique symbol;
@@ -1033,7 +974,7 @@ export interface Transaction {
   get<const J, C, const O = never, const X = unknown>(
     from: C & AnyCollection,
     id: Id,
-    options: JoiningOnly<DocumentIn<Given<C>>, J, X> & MayHaveOnly<FieldIn<C, O>> & WhereIn<C>,
+    options: JoiningOnly<DocumentIn<Given<C>>, J, X> & MayHaveOnly<FieldIn<C, O, J>> & WhereIn<C>,
   ): Promise<Joined<DocumentIn<C>, J & Computed<X>, AndId<O>> | IfAny<J> | undefined>;
   get<T = Untyped, Read = T>(from: UntypedTarget, id: Id, options?: Where<Given<T>>): Promise<Stored<Read> | undefined>;
   get<D, O extends ModelField<D> = never>(
@@ -1062,7 +1003,7 @@ export interface Transaction {
   first<const J, C, const F = never, const O = never, const H = Relation, const X = unknown>(
     from: C & AnyCollection,
     filter: CheckedFilter<DocumentIn<Given<C>>, H, J, X>,
-    options: JoinedListing<Unranked<FirstOptions<any>>, C, J, F, X> & MayHaveOnly<FieldIn<C, O>>,
+    options: JoinedListing<Unranked<FirstOptions<any>>, C, J, F, X> & MayHaveOnly<FieldIn<C, O, J>>,
   ): Promise<Joined<DocumentIn<C>, J & Computed<X>, F | AndId<O>> | IfAny<J> | undefined>;
   first<T = Untyped, Read = T>(
     from: UntypedTarget,
@@ -1087,7 +1028,7 @@ export interface Transaction {
   list<const J, C, const F = never, const O = never, const H = Relation, const X = unknown>(
     from: C & AnyCollection,
     filter: CheckedFilter<DocumentIn<Given<C>>, H, J, X>,
-    options: JoinedListing<Unranked<ListOptions<any>>, C, J, F, X> & MayHaveOnly<FieldIn<C, O>>,
+    options: JoinedListing<Unranked<ListOptions<any>>, C, J, F, X> & MayHaveOnly<FieldIn<C, O, J>>,
   ): Promise<(Joined<DocumentIn<C>, J & Computed<X>, F | AndId<O>> | IfAny<J>)[]>;
   list<T = Untyped, Read = T, E extends Expand = never>(
     from: UntypedTarget,

@@ -5,7 +5,8 @@
 // values. `X` is the literal of `compute`, and `D` the document that a join starts from.
 
 import type { Collection, Numeric, Stored } from './coracle.js';
-import type { Extreme, HasModel, ModelField, ModelFilter, NumberField, Selected } from './models.js';
+import type { UntypedFilter } from './filters.js';
+import type { After, Extreme, FilterField, HasModel, ModelField, ModelFilter, NumberField, Selected } from './models.js';
 
 type Some<V> = V | readonly V[];
 type Fixed<V> = [V][V extends unknown ? 0 : never];
@@ -23,7 +24,7 @@ interface Link {
   /** The field that holds the id: of this document for `one`, and otherwise of the other one. With `*`, as in
    *  `'tagIds.*'`, it names an array of ids. */
   by: string;
-  filter?: object;
+  filter?: UntypedFilter;
 }
 
 /** The value of `$has`. A document matches if its parent (`one`), or any of its children (`many`), matches `filter`. */
@@ -58,6 +59,7 @@ export type Compute = { readonly [name: string]: Expression | false | undefined 
 
 type Kind = 'one' | 'many' | 'first' | 'count' | Total;
 type Related<P> = DocumentIn<NonNullable<P[Kind & keyof P]>>;
+type InnerJoins<P> = P extends { join: infer J } ? J : {};
 /** A name that is only known to be a string passes. */
 type Names<Given, Valid> = string extends (Given extends readonly (infer Name)[] ? Name : Given) ? Given : Valid;
 type OptionOf<P> = 'by' | 'filter' | (
@@ -72,7 +74,7 @@ type ValidPart<D, P, Option = OptionOf<P>> = {
   [K in keyof P]: K extends Option
     ? K extends 'by' ? Names<P[K], ModelField<P extends { one: AnyCollection } ? D : Related<P>>>
       : K extends 'of' ? ValidTotal<P, P[K]>
-      : K extends 'fields' ? Names<P[K], Some<ModelField<Related<P>>> | undefined>
+      : K extends 'fields' ? Names<P[K], Some<ModelField<Related<P>> | JoinedField<InnerJoins<P>>> | undefined>
       : K extends 'sort' ? Names<P[K], Some<`${'' | '-'}${ModelField<Related<P>>}`> | undefined>
       : K extends 'filter' ? ValidFilter<Related<P>, P[K]>
       : K extends 'join' ? ValidJoins<Related<P>, P[K]>
@@ -83,7 +85,7 @@ type ValidTotal<P, Of> = P extends Naming<'sum' | 'avg'> ? ValidExpression<Numbe
   : Names<Of, ModelField<Related<P>>>;
 type ValidRelation<D, H> = ValidPart<D, H, 'one' | 'many' | 'by' | 'filter'>;
 type ValidFilters<D, List> = { [I in keyof List]: ValidFilter<D, List[I]> };
-type ValidFilter<D, W> = string extends keyof W ? W : {
+type ValidFilter<D, W> = string extends keyof NonNullable<W> ? W : {
   [K in keyof W]: K extends '$has' ? Relation & ValidRelation<D, W[K]>
     : K extends '$not' ? ValidFilter<D, W[K]>
     : K extends '$and' | '$or' ? ValidFilters<D, W[K]>
@@ -136,7 +138,15 @@ export type CheckedFilter<D, H, J = unknown, X = unknown> = QueriedFilter<D, J, 
 
 type Chosen<D, F> = string extends F ? Partial<D> : Selected<D, F>;
 type FieldsOf<P> = P extends { fields: infer F } ? NonNullable<F extends readonly (infer Name)[] ? Name : F> : never;
-type JoinedDocument<P> = WithJoins<Chosen<Related<P>, FieldsOf<P>>, P extends { join: infer J } ? J : {}>;
+type JoinedDocument<P> = WithJoins<Chosen<Related<P>, FieldsOf<P>>, WithNames<InnerJoins<P>, FieldsOf<P>>>;
+type InElements<Name> = Name extends `*.${infer Rest}` ? Rest : Name;
+/** Names such as `author.name` in `fields` act as the join's own `fields`. Its bare name gives whole documents. */
+type WithNames<J, F> = [F] extends [never] ? J : {
+  [K in keyof J]: K extends F ? J[K] : [After<F, K>] extends [never] ? J[K] : WithOwn<J[K], InElements<After<F, K>>>;
+};
+type WithOwn<P, Name> = P extends object ? P & { fields: Name } : P;
+/** The names by which `fields` chooses among the results of the joins `J`. */
+export type JoinedField<J> = string extends keyof J ? never : FilterField<WithJoins<{}, J>>;
 type ToSeveral = { many: AnyCollection } | { one: AnyCollection; by: `${string}*${string}` };
 type ResultOf<P> = P extends false | undefined ? undefined
   : P extends 'computed' ? Numeric | null
@@ -171,8 +181,8 @@ export type QueriedFilter<D, J, X> = [NamesOf<J> | NamesOf<X>] extends [never] ?
 
 /** A result of a list with joins, and with the options `fields` and `withScore`. */
 export type Joined<D, J, F = never, S = false> = S extends true
-  ? { document: WithJoins<Selected<D, F>, J>; score: number }
-  : WithJoins<Selected<D, F>, J>;
+  ? { document: WithJoins<Selected<D, F>, WithNames<J, F>>; score: number }
+  : WithJoins<Selected<D, F>, WithNames<J, F>>;
 
 /** `Then` if a call has joins, and otherwise `Else`. For a type parameter, TypeScript looks the key up by its constraint
  *  `Joins`, and takes `Else`. So a stub that knows no joins fits, which it would not with a conditional type. */

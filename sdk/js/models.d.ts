@@ -7,11 +7,13 @@
 import type {
   Abortable, Changes, ChangesOptions, ClaimOptions, Collection, CursorPage, DeleteAllOptions, Draft,
   Expand, FirstOptions, GroupOptions, Id, IndexOptions, KeyLike, KeyValue, List, ListOptions, LiveOptions, Numeric,
-  OnlyKey, Operators, Page, PaginateOptions, PatchAllOptions, QueryPlan, RankedSearch, ReferenceOptions, Row,
+  OnlyKey, Page, PaginateOptions, PatchAllOptions, QueryPlan, RankedSearch, ReferenceOptions, Row,
   SearchOptions, Stored, Task, Timestamps, Upsert,
 } from './coracle.js';
+import type { Chain, Junction, Nested, OfElement, Operands, UntypedCondition, UsualName } from './filters.js';
 import type {
-  AnyCollection, CheckedFilter, Compute, Derived, Deriving, Joins, MayJoin, Queried, QueriedFilter, Relation,
+  AnyCollection, CheckedFilter, Compute, Derived, Deriving, JoinedField, Joins, MayJoin, Queried, QueriedFilter,
+  Relation,
 } from './joins.js';
 
 type Some<V> = V | readonly V[];
@@ -92,7 +94,7 @@ type PathsFrom<Step extends string, V, Steps extends 0[], EntersArrays> =
 /** A path such as `address.city` or `comments.*.by`; or a JSON pointer, which is not checked. */
 export type ModelField<D> = (Paths<D> & string) | `/${string}`;
 /** In a filter, a name also looks into the elements of an array, as in `comments.by`. */
-type FilterField<D> = (Paths<D, [], true> & string) | `/${string}`;
+export type FilterField<D> = (Paths<D, [], true> & string) | `/${string}`;
 
 type Child<V, Step> = unknown extends V ? unknown
   : V extends Leaf ? undefined
@@ -107,7 +109,7 @@ type ValueAt<V, P> = string extends P ? unknown
 type ElementOf<V> = V extends readonly (infer Element)[] ? Element : V;
 
 type FirstStep<P> = P extends `${infer Step}.${string}` ? Step : P;
-type After<P, Step> = P extends `${Step & string}.${infer Rest}` ? Rest : never;
+export type After<P, Step> = P extends `${Step & string}.${infer Rest}` ? Rest : never;
 type Projected<V, P> = V extends Leaf ? V
   : V extends readonly (infer Element)[] ? Selected<Element, After<P, string>>[]
   : string extends keyof V ? V
@@ -123,33 +125,32 @@ export type Selected<V, F> = [F] extends [never] ? V
 type Equal<V> = V extends Date ? Date | string
   : V extends string ? (string extends V ? string | Date : V)
   : V extends number | bigint ? (number extends V ? Numeric : bigint extends V ? Numeric : V)
-  : Extract<V, boolean | null>;
-type Several<V> = readonly V[] | ReadonlySet<V>;
+  : Extract<V, boolean>;
 type Contained<V> = V extends readonly (infer Element)[] ? NonNullable<unknown extends Element ? Leaf : Equal<Element>>
   : V extends string | Date ? string
   : never;
 type TextOperator = 'prefix' | 'startsWith' | 'endsWith' | 'eqCaseless';
 type SameOperator = 'lt' | 'lte' | 'gt' | 'gte' | 'exists' | 'isNull' | 'inCaseless' | TextOperator | `${Comparison}Field`;
 type Comparison = 'eq' | 'ne' | 'lt' | 'lte' | 'gt' | 'gte';
-interface ModelOperators<V, Other = never> extends Pick<Operators<V, Other>, SameOperator> {
+interface ModelOperands<V, Other = never> extends Pick<Operands<V, Other>, SameOperator> {
   eq?: Equal<V> | Readonly<Exclude<V, Leaf>>;
-  ne?: Equal<V> | Readonly<Exclude<V, Leaf>> | null;
-  in?: Several<Equal<V>>;
-  notIn?: Several<Equal<V> | null>;
+  ne?: Equal<V> | Readonly<Exclude<V, Leaf>>;
+  in?: Equal<V>;
+  notIn?: Equal<V>;
   contains?: Contained<V>;
   notContains?: Contained<V>;
-  containsAny?: Several<Contained<V>>;
+  containsAny?: Contained<V>;
   any?: V extends readonly (infer Element)[]
-    ? [Element] extends [Leaf | readonly unknown[]] ? Junctions<ModelOperators<Element>> : ModelFilter<Element>
+    ? [Element] extends [Leaf | readonly unknown[]] ? OfElement<Chain<ModelOperands<Element>>>
+    : { filter: ModelFilter<Element>; fields: FilterField<Element> }
     : never;
 }
-type Condition<V, Other> = unknown extends V ? unknown
-  : Equal<V> | (undefined extends V ? null : never) | ModelOperators<V, Other>;
-type Junctions<F> = F & { $and?: readonly Junctions<F>[]; $or?: readonly Junctions<F>[]; $not?: Junctions<F> };
-export type ModelFilter<D> = Junctions<
-  { [P in Exclude<FilterField<D>, '$and' | '$or' | '$not'>]?: Condition<ValueAt<D, P>, ModelField<D>> } &
-  { $has?: Relation }
->;
+type Condition<V, Other> = unknown extends V ? UntypedCondition : Equal<V> | Chain<ModelOperands<V, Other>>;
+/** In a model that takes any field, only the form of a condition is checked. */
+type ByName<D, Name extends string> =
+  { [P in Name]?: string extends P ? unknown : Condition<ValueAt<D, P>, ModelField<D>> } &
+  { [P in string extends Name ? UsualName : never]: UntypedCondition };
+export type ModelFilter<D> = Nested<ByName<D, Exclude<FilterField<D>, Junction>> & { $has?: Relation }>;
 export type ModelKey<D> = { [P in ModelField<D>]?: KeyValue<ValueAt<D, P>> };
 
 // ---- Options and results ----
@@ -195,7 +196,7 @@ type ValidHavings<Name, List> = { [I in keyof List]: ValidHaving<Name, List[I]> 
 type ValidHaving<Name, W> = string extends keyof W ? W : {
   [K in keyof W]: K extends '$not' ? ValidHaving<Name, W[K]>
     : K extends '$and' | '$or' ? ValidHavings<Name, W[K]>
-    : K extends Name ? (K extends 'count' | `${'sum' | 'avg'}.${string}` ? Condition<number | null, Name> : unknown)
+    : K extends Name ? (K extends 'count' | `${'sum' | 'avg'}.${string}` ? Condition<number, Name> : UntypedCondition)
     : never;
 };
 /** `G` itself, unless it has an unknown option, or names a column that the groups lack. */
@@ -257,28 +258,28 @@ export interface ModelCollection<D, N> extends HasModel<D, N>, Pick<Collection<N
     ...options: Upsert<N, K, Abortable>
   ): Promise<D>;
   first<
-    F extends ModelField<D> = never, E extends Expand = never,
+    F extends ModelField<D> | JoinedField<J> = never, E extends Expand = never,
     const J extends Joins = Joins, const H = Relation, const U = unknown, const X extends Compute = Compute,
   >(
     filter: CheckedFilter<D, H, J, X>,
     options?: Listing<FirstOptions<any>, D, F, E, never, Queried<D, J, X>> & Deriving<D, J, X> & MayJoin<U>,
   ): Promise<Derived<D, J, U, X, F, false, Found<D, F, E>> | undefined>;
   list<
-    F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false,
+    F extends ModelField<D> | JoinedField<J> = never, E extends Expand = never, S extends boolean = false,
     const J extends Joins = Joins, const H = Relation, const U = unknown, const X extends Compute = Compute,
   >(
     filter?: CheckedFilter<D, H, J, X>,
     options?: Listing<ListOptions<any>, D, F, E, S, Queried<D, J, X>> & Deriving<D, J, X> & MayJoin<U>,
   ): List<Derived<D, J, U, X, F, S, Found<D, F, E, S>>>;
   page<
-    F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false,
+    F extends ModelField<D> | JoinedField<J> = never, E extends Expand = never, S extends boolean = false,
     const J extends Joins = Joins, const H = Relation, const U = unknown, const X extends Compute = Compute,
   >(
     filter?: CheckedFilter<D, H, J, X>,
     options?: Listing<ListOptions<any>, D, F, E, S, Queried<D, J, X>> & Deriving<D, J, X> & MayJoin<U>,
   ): Promise<Page<Derived<D, J, U, X, F, S, Found<D, F, E, S>>>>;
   paginate<
-    F extends ModelField<D> = never, E extends Expand = never,
+    F extends ModelField<D> | JoinedField<J> = never, E extends Expand = never,
     const J extends Joins = Joins, const H = Relation, const U = unknown, const X extends Compute = Compute,
   >(
     filter?: CheckedFilter<D, H, J, X>,
@@ -298,7 +299,7 @@ export interface ModelCollection<D, N> extends HasModel<D, N>, Pick<Collection<N
   explain<const J extends Joins = Joins, const X extends Compute = Compute>(
     filter?: QueriedFilter<D, J, X>,
     options?: Deriving<D, J, X> & (
-      | Checked<ListOptions<any> & { count?: unknown }, Queried<D, J, X>, ModelField<D>>
+      | Checked<ListOptions<any> & { count?: unknown }, Queried<D, J, X>, ModelField<D> | JoinedField<J>>
       | (RankedGrouping<Queried<D, J, X>> & Abortable)
     ),
   ): Promise<QueryPlan>;

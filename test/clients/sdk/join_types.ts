@@ -1,7 +1,7 @@
 // The types of serial ids, references, joins and $has. tsc checks this file, and nothing runs it.
 
 import { z } from 'zod';
-import { Coracle, createdAt, defaultNow, renamedFrom, serial, withRemoved } from '../../../sdk/js/coracle.js';
+import { Coracle, createdAt, defaultNow, isIn, lt, renamedFrom, serial, withRemoved } from '../../../sdk/js/coracle.js';
 import type { ModelFilter, DocumentOf } from '../../../sdk/js/coracle.js';
 
 type IsSame<A, B> = 0 extends 1 & A ? false : [A, B] extends [B, A] ? true : false;
@@ -43,7 +43,7 @@ const board = await boards.get(1, {
     lists: {
       many: lists, by: 'boardId', sort: '-position', fields: 'position',
       join: {
-        size: { count: cards, by: 'listId', filter: { status: { in: ['open'] }, due: { lt: new Date() } } },
+        size: { count: cards, by: 'listId', filter: { status: isIn(['open']), due: lt(new Date()) } },
         cards: {
           many: cards, by: 'listId', fields: ['id', 'due'], limit: 5,
           join: {
@@ -154,3 +154,24 @@ await db.transaction(async (tx) => {
   // @ts-expect-error
   tx.list(lists, {}, { fields: 'positon', join: { size } });
 }, { timestamps: 'keep' });
+
+// ---- `fields` takes the names of joins
+
+const author = { one: users, by: 'authorId' } as const;
+const withAuthors = { ...inCards, join: { author, notes: { count: notes, by: 'cardId' } } } as const;
+typeOf(await cards.first({}, { fields: ['due', 'author.name'], join: { author } }))
+  .is<{ due: Date; author: { name: string } | null } | undefined>();
+typeOf((await cards.first({}, { fields: ['due', 'author', 'author.name'], join: { author } }))!.author!.born).is<Date>();
+typeOf(await lists.list({}, { fields: ['all.*.due', 'all.author.name'], join: { all: withAuthors } }).toArray())
+  .is<{ all: { due: Date; author: { name: string } | null; notes: number }[] }[]>();
+typeOf((await lists.get(1, { join: { all: { ...withAuthors, fields: ['author.born'] } } }))!.all)
+  .is<{ author: { born: Date } | null; notes: number }[]>();
+typeOf(await db.transaction((tx) => tx.list(cards, {}, { fields: ['id', 'author.name'], join: { author } })))
+  .is<{ id: number; author: { name: string } | null }[]>();
+typeOf((await db.transaction((tx) => tx.get(cards, 1, { onlyFields: ['author.name'], join: { author } })))!.author)
+  .is<{ name: string } | null>();
+notes.list({}, { fields: ['text', 'card.due'], join: { card: { one: cards, by: 'cardId' } } });
+// @ts-expect-error
+cards.list({}, { fields: ['author.nmae'], join: { author } });
+// @ts-expect-error
+cards.list({}, { fields: ['author.name'] });

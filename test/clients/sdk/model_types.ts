@@ -1,7 +1,10 @@
 // The types of collections with a model. tsc checks this file, and nothing runs it.
 
 import { z } from 'zod';
-import { Coracle, createdAt, include, increment, jsonSchema, setTo, updatedAt } from '../../../sdk/js/coracle.js';
+import {
+  Coracle, contains, createdAt, eq, exists, gt, include, increment, isIn, isNotNull, isNull, jsonSchema, lt, ne, setTo,
+  some, updatedAt,
+} from '../../../sdk/js/coracle.js';
 import type { CollectionOf, DocumentOf, DraftOf, ModelFilter, Numeric, Transaction } from '../../../sdk/js/coracle.js';
 
 type IsSame<A, B> = 0 extends 1 & A ? false : [A, B] extends [B, A] ? true : false;
@@ -88,22 +91,22 @@ export async function writes() {
 }
 
 export async function filters() {
-  const filter: ModelFilter<DocumentOf<typeof Order>> = { status: { in: ['open'] }, created: { gt: now }, due: { lt: now } };
-  await orders.count({ ...filter, 'address.country': 'de', 'lines.*.n': { gt: 1 }, 'lines.0.sku': 'oar', 'extra.a.b': 1 });
-  await orders.count({ $or: [{ sent: null }, { flags: { contains: 'gift' } }], lines: { any: { n: 2 } }, '/user': 'a' });
+  const filter: ModelFilter<DocumentOf<typeof Order>> = { status: isIn(['open']), created: gt(now), due: lt(now) };
+  await orders.count({ ...filter, 'address.country': 'de', 'lines.*.n': gt(1), 'lines.0.sku': 'oar', 'extra.a.b': 1 });
+  await orders.count({ $or: [{ sent: isNull() }, { flags: contains('gift') }], lines: some({ n: 2 }), '/user': 'a' });
   await topics.count({ 'below.*.below.*.below.*.at': now, 'below.below.at': now });
-  await orders.count({ 'lines.n': { gt: 1 }, due: null, user: { ne: null } });
+  await orders.count({ 'lines.n': gt(1), due: isNull(), user: isNotNull() });
   // @ts-expect-error: a sort does not look into arrays
   orders.list({}, { sort: 'lines.n' });
   // @ts-expect-error: it is a number
   await orders.count({ 'lines.n': 'two' });
-  await payments.count({ kind: 'bill', due: { lt: now } });
+  await payments.count({ kind: 'bill', due: lt(now) });
   await users.count({ other: 1 });
   await orders.index(['address.city', 'created']);
   // @ts-expect-error
-  await orders.deleteAll({ status: { ne: 'payed' } });
+  await orders.deleteAll({ status: ne('payed') });
   // @ts-expect-error
-  await orders.count({ $or: [{ status: { in: ['payed'] } }] });
+  await orders.count({ $or: [{ status: isIn(['payed']) }] });
   // @ts-expect-error
   await orders.count({ rank: 3 });
   // @ts-expect-error
@@ -115,9 +118,9 @@ export async function filters() {
   // @ts-expect-error
   await orders.count({ 'lines.*.n': 'two' });
   // @ts-expect-error
-  await orders.count({ lines: { any: { skew: 'oar' } } });
+  await orders.count({ lines: some({ skew: 'oar' }) });
   // @ts-expect-error
-  await orders.count({ flags: { contains: 'gfit' } });
+  await orders.count({ flags: contains('gfit') });
   // @ts-expect-error
   orders.list({}, { sort: '-address.ctiy' });
   // @ts-expect-error
@@ -176,7 +179,7 @@ export async function together(tx: Transaction, anything: any) {
   // @ts-expect-error
   tx.patch(orders, 'a', { status: 'payed' });
   // @ts-expect-error
-  await tx.deleteAll(orders, { status: { ne: 'payed' } });
+  await tx.deleteAll(orders, { status: ne('payed') });
   // @ts-expect-error
   await tx.first(orders, { 'address.ctiy': 'Kiel' });
   // @ts-expect-error
@@ -187,6 +190,32 @@ export async function together(tx: Transaction, anything: any) {
 
 // $not is always an operator, whatever the fields are called.
 const files = db.collection('files', { model: z.object({ exists: z.boolean(), $not: z.number() }) });
-await files.count({ $not: { exists: false }, '/$not': { gt: 1 } });
-// @ts-expect-error: this would negate a condition on the field gt
-await files.count({ $not: { gt: 1 } });
+await files.count({ $not: { exists: false }, '/$not': gt(1) });
+// @ts-expect-error: $not takes a filter
+await files.count({ $not: gt(1) });
+
+// ---- Only functions are operators, and null is no value
+
+await orders.count({ lines: some({ $or: [{ sku: 'oar' }, { n: gt(1).lt(5) }] }), flags: some({ $not: eq('gift') }) });
+await orders.count({ flags: eq(['gift']), status: ne('open').ne('paid'), sent: exists().isNull() });
+await users.count({ other: gt(1), $or: [{ more: 1 }] });
+// @ts-expect-error
+await orders.count({ 'lines.n': { gt: 1 } });
+// @ts-expect-error
+await orders.count({ lines: some({ n: { gt: 1 } }) });
+// @ts-expect-error
+await orders.count({ 'extra.a': { gt: 1 } });
+// @ts-expect-error: nor in a model that takes any field
+await users.count({ other: { gt: 1 } });
+// @ts-expect-error
+await orders.count({ sent: null });
+// @ts-expect-error: each operand of a chain is checked
+await orders.count({ status: ne('payed').ne('open') });
+// @ts-expect-error: each field of an element is checked
+await orders.count({ lines: some({ sku: 'oar', $or: [{ n: 1, skew: 'oar' }] }) });
+// @ts-expect-error
+await orders.count({ flags: some(eq('gfit')) });
+// @ts-expect-error
+await orders.count({ flags: eq(['gfit']) });
+// @ts-expect-error
+await orders.patch('a', { user: ne('a') });

@@ -1,7 +1,7 @@
 // Document types that refer to themselves. tsc checks this file, and nothing runs it.
 
 import { z } from 'zod';
-import { type Collection, type Coracle, type Transaction, setTo } from '../../../sdk/js/coracle.js';
+import { type Collection, type Coracle, type Transaction, eq, setTo } from '../../../sdk/js/coracle.js';
 
 declare const db: Coracle, tx: Transaction;
 
@@ -43,7 +43,7 @@ export const results: (All | undefined | null)[] = [
   await all.patch('a', { json: setTo(one.json) }),
   await all.update('a', (old) => ({ ...old, ...changes })),
   await all.upsert(key, { create: one, update: changes }),
-  await all.first({ 'step.next.name': 'b', json: { eq: [1] } }),
+  await all.first({ 'step.next.name': 'b', json: eq([1]) }),
   (await all.get('a', { expand: { name: all } }))?.expanded.name,
   (await all.list(key, { join }).toArray())[0].same[0],
   (await all.page(key)).documents[0],

@@ -2,7 +2,7 @@
 // file, and nothing runs it.
 
 import { z } from 'zod';
-import { Coracle } from '../../../sdk/js/coracle.js';
+import { Coracle, gt, gtField, gteField, isNull, lt, ltField } from '../../../sdk/js/coracle.js';
 import type { Collection, Filter, Numeric } from '../../../sdk/js/coracle.js';
 
 type IsSame<A, B> = 0 extends 1 & A ? false : [A, B] extends [B, A] ? true : false;
@@ -22,9 +22,9 @@ const owed = { minus: ['total', 'paid'] } as const;
 
 // ---- Totals of children
 
-const [best] = await customers.list({ billed: { gt: 100 }, last: { lt: new Date() } }, {
+const [best] = await customers.list({ billed: gt(100), last: lt(new Date()) }, {
   join: {
-    billed: { sum: invoices, by: 'customerId', of: 'total', filter: { paid: { ltField: 'total' } } },
+    billed: { sum: invoices, by: 'customerId', of: 'total', filter: { paid: ltField('total') } },
     open: { sum: invoices, by: 'customerId', of: { minus: ['total', 'paid'] } },
     usual: { avg: invoices, by: 'customerId', of: 'total' },
     last: { max: invoices, by: 'customerId', of: 'due' },
@@ -44,8 +44,8 @@ customers.list({}, { join: { billed: { sum: invoices, by: 'customerId', of: 'tot
 
 // ---- Paths into joins
 
-invoices.paginate({ $or: [{ 'customer.nation.name': 'Peru' }, { customer: null }] }, { join: { customer }, sort: '-customer.name' });
-invoices.count({ 'customer.since': { gtField: 'due' } }, { join: { customer } });
+invoices.paginate({ $or: [{ 'customer.nation.name': 'Peru' }, { customer: isNull() }] }, { join: { customer }, sort: '-customer.name' });
+invoices.count({ 'customer.since': gtField('due') }, { join: { customer } });
 invoices.explain({ 'customer.name': 'Ada' }, { join: { customer }, sort: 'customer.name' });
 invoices.list({ 'customer.any.thing': 1 }, { join: { customer: { one: 'customers', by: 'customerId' } }, sort: 'customer.x' });
 // @ts-expect-error
@@ -63,7 +63,7 @@ customers.list({ 'all.total': 1 }, { join: { all: { many: invoices, by: 'custome
 
 // ---- Computed fields
 
-const [open] = await invoices.list({ owed: { gt: 0 } }, { compute: { owed, twice: { times: [2, 'owed'] } }, sort: '-twice', fields: 'due' }).toArray();
+const [open] = await invoices.list({ owed: gt(0) }, { compute: { owed, twice: { times: [2, 'owed'] } }, sort: '-twice', fields: 'due' }).toArray();
 typeOf(open).is<{ due: Date; owed: Numeric | null; twice: Numeric | null }>();
 typeOf((await invoices.get('a', { compute: { owed }, join: { customer } }))!.owed).is<Numeric | null>();
 const widened = { plus: ['total', { ifNull: ['paid', 0] }] };
@@ -84,18 +84,18 @@ invoices.deleteAll({ paid: 0 }, { join: { customer } });
 
 // ---- Two fields
 
-invoices.deleteAll({ paid: { gteField: 'total' } });
-notes.list({ read: { ltField: 'words' } });
+invoices.deleteAll({ paid: gteField('total') });
+notes.list({ read: ltField('words') });
 // @ts-expect-error
-invoices.count({ paid: { ltField: 'totl' } });
+invoices.count({ paid: ltField('totl') });
 // @ts-expect-error
-notes.count({ read: { ltField: 'wrds' } });
+notes.count({ read: ltField('wrds') });
 
 // ---- Groups
 
 const [group] = await invoices.groups({ 'customer.nation.name': 'Peru' }, {
   join: { customer }, compute: { owed }, by: 'customer.name', sum: 'owed', min: 'customer.since',
-  having: { 'sum.owed': { gt: 100 }, $or: [{ count: 1 }, { 'customer.name': 'Ada' }] }, sort: '-sum.owed',
+  having: { 'sum.owed': gt(100), $or: [{ count: 1 }, { 'customer.name': 'Ada' }] }, sort: '-sum.owed',
 });
 typeOf(group!.group['customer.name']).is<string | undefined>();
 typeOf(group!.sum.owed).is<Numeric>();
@@ -107,15 +107,15 @@ invoices.groups({}, { join: { customer: { one: customers, by: 'customerid' } }, 
 // @ts-expect-error
 invoices.groups({}, { compute: { owed }, sum: 'owd' });
 // @ts-expect-error
-invoices.groups({}, { sum: 'total', having: { 'sum.paid': { gt: 1 } } });
+invoices.groups({}, { sum: 'total', having: { 'sum.paid': gt(1) } });
 // @ts-expect-error
-invoices.groups({}, { sum: 'total', having: { count: { gt: 'many' } } });
+invoices.groups({}, { sum: 'total', having: { count: gt('many') } });
 
 // ---- Without a model
 
-typeOf((await notes.first({ left: { gt: 0 } }, { compute: { left: { minus: ['words', 'read'] } }, sort: 'left' }))!.left).is<Numeric | null>();
+typeOf((await notes.first({ left: gt(0) }, { compute: { left: { minus: ['words', 'read'] } }, sort: 'left' }))!.left).is<Numeric | null>();
 notes.page({ 'invoice.total': 1 }, { join: { invoice }, sort: '-invoice.due' });
-notes.groups({ 'invoice.total': 1 }, { join: { invoice }, by: 'invoice.note', having: { count: { gt: 1 } } });
+notes.groups({ 'invoice.total': 1 }, { join: { invoice }, by: 'invoice.note', having: { count: gt(1) } });
 db.collection('any').groups({ x: 1 }, { compute: { x: { plus: ['a', 'b'] } }, sum: 'x' });
 // @ts-expect-error
 notes.page({ 'invoic.total': 1 }, { join: { invoice } });
@@ -136,8 +136,8 @@ await db.transaction(async (tx) => {
   await tx.first(invoices, {}, { compute: { owed }, sort: 'owd' });
 });
 const [page, groups] = await db.read((view) => [
-  view.page(invoices, { owed: { gt: 0 } }, { compute: { owed } }),
-  view.groups(invoices, {}, { join: { customer }, by: 'customer.since', having: { count: { gt: 1 } } }),
+  view.page(invoices, { owed: gt(0) }, { compute: { owed } }),
+  view.groups(invoices, {}, { join: { customer }, by: 'customer.since', having: { count: gt(1) } }),
   view.count(notes, { 'invoice.total': 1 }, { join: { invoice } }),
 ]);
 typeOf(page.documents[0]!.owed).is<Numeric | null>();

@@ -2,8 +2,9 @@
 
 import { z } from 'zod';
 import {
-  type Collection, Conflict, Coracle, type CoracleError, type Filter, type ListOptions, type Patch, exclude, include,
-  increment, jsonPatch, setTo,
+  type Collection, Conflict, Coracle, type CoracleError, type Filter, type ListOptions, type Operators, type Patch,
+  contains, eq, eqCaseless, exclude, exists, gt, gte, include, increment, isIn, isNull, jsonPatch, lt, ne, notIn, setTo,
+  some, trustedFilter,
 } from '../../../sdk/js/coracle.js';
 
 interface Ticket {
@@ -27,10 +28,10 @@ await db.collection('users').index('email', { unique: 'caseless' });
 const ticket = await tickets.add({ subject, team });
 await tickets.update(ticket.id, (t) => ({ ...t, status: 'closed' }));
 await tickets.patch(ticket.id, { tags: include('vip'), replies: increment(1), address: { city: 'Oslo' }, billed: null });
-const open = { team, status: { in: ['open', 'waiting'] } };
+const open = { team, status: isIn(['open', 'waiting']) };
 for await (const t of tickets.list(open, { sort: '-created' })) show(t);
 await tickets.groups(open, { by: 'created:10', sum: 'billed' });
-await tickets.count({ 'address.city': 'Oslo', created: { gte: new Date() }, $or: [{ team }, { tags: { contains: 'a' } }] });
+await tickets.count({ 'address.city': 'Oslo', created: gte(new Date()), $or: [{ team }, { tags: contains('a') }] });
 await db.transaction((tx) => {
   tx.add('tickets', ticket);
   tx.patch(tickets, ticket.id, { tags: exclude('vip') });
@@ -42,7 +43,7 @@ if (!(await db.queue('mail').retry('a'))) await db.queue('mail').retryAll();
 const result: number = await db.lock('scheduler', { seconds: 30 }, async ({ signal, token }) => run(signal, token));
 tickets.live(open, show);
 await db.collection('any').patch(result, { n: increment(1), a: { b: 1 } });
-await db.collection('any').list({ n: { lt: 1 } }, { sort: '-n' }).toArray();
+await db.collection('any').list({ n: lt(1) }, { sort: '-n' }).toArray();
 await tickets.delete(1).catch((error) => error instanceof Conflict && error.code);
 
 // @ts-expect-error
@@ -58,7 +59,7 @@ tickets.list({ stauts: 'open' });
 // @ts-expect-error
 tickets.list({ status: 1 });
 // @ts-expect-error
-tickets.list({ replies: { gt: 'many' } });
+tickets.list({ replies: gt('many') });
 // @ts-expect-error
 tickets.list({ replies: { greater: 1 } });
 // @ts-expect-error
@@ -82,7 +83,7 @@ await db.queue<{ to: string }>('mail').push({ too: to });
 // @ts-expect-error
 tickets.list({}, { sort: { created: -1 } });
 // @ts-expect-error
-await tickets.deleteAll({ 'address.zip': { lt: null } });
+await tickets.deleteAll({ 'address.zip': lt(null) });
 // @ts-expect-error
 await tickets.deleteAll({ team }, { offset: 3 });
 // @ts-expect-error
@@ -94,7 +95,7 @@ const ids: string[] = await tickets.addAll([{ subject, team }], { existing: 'mer
 await tickets.addAll([{ subject, team }], { by: ['team', 'subject'], existing: 'replace', timestamps: 'keep' });
 // @ts-expect-error: the key names fields of the documents
 await tickets.addAll([{ subject }], { by: 'subjct', existing: 'merge' });
-const { documents, total } = await tickets.page({ id: { in: new Set(ids) } }, { sort: '-created', limit: 20 });
+const { documents, total } = await tickets.page({ id: isIn(new Set(ids)) }, { sort: '-created', limit: 20 });
 show(documents.slice(0, total));
 const claimed = await tickets.claim({ status: 'open' }, { status: 'waiting' }, { sort: 'created', expiresIn: 60 });
 if (claimed) await tickets.delete(claimed.document.id, { ifRevision: claimed.revision });
@@ -111,7 +112,7 @@ const bookings = db.collection<Booking>('bookings');
 const booking = await bookings.add({ starts: new Date(), changes: [{ at: new Date() }] });
 const starts: string = booking.starts;
 await bookings.update(booking.id, (old) => ({ ...old, ends: new Date(starts) }));
-await bookings.patchAll({ starts: { lt: new Date() } }, { ends: new Date() });
+await bookings.patchAll({ starts: lt(new Date()) }, { ends: new Date() });
 await db.transaction((tx) => tx.put(bookings, 1, booking));
 // @ts-expect-error
 booking.starts.getTime();
@@ -138,12 +139,12 @@ interface Order {
 const orders = db.collection<Order>('orders');
 const [users, products] = [db.collection<{ name: string }>('users'), db.collection<{ price: number }>('products')];
 await orders.count({
-  $or: [{ user: { eqCaseless: 'Ada' }, paid: { isNull: true } }, { $not: { $and: [{ scores: { eq: [1, 2] } }] } }],
-  lines: { any: { product: 'oar', $not: { n: { gt: 1 } } } },
-  scores: { any: { gt: 1, lt: 5 } },
+  $or: [{ user: eqCaseless('Ada'), paid: isNull() }, { $not: { $and: [{ scores: eq([1, 2]) }] } }],
+  lines: some({ product: 'oar', $not: { n: gt(1) } }),
+  scores: some(gt(1).lt(5)),
 });
 const [page, [totals], user] = await db.read((view) => [
-  view.page(orders, { total: { gt: 0 } }, { sort: '-total', expand: { user: users, 'lines.*.product': products } }),
+  view.page(orders, { total: gt(0) }, { sort: '-total', expand: { user: users, 'lines.*.product': products } }),
   view.groups(orders, {}, { sum: 'total' }),
   view.get(users, 'ada'),
 ]);
@@ -163,11 +164,11 @@ numbers.push(
 // @ts-expect-error
 orders.list({ $not: { $or: [{ totl: 1 }] } });
 // @ts-expect-error
-orders.list({ lines: { any: { prodcut: 'oar' } } });
+orders.list({ lines: some({ prodcut: 'oar' }) });
 // @ts-expect-error
-orders.list({ scores: { eq: ['a'] } });
+orders.list({ scores: eq(['a']) });
 // @ts-expect-error
-orders.list({ total: { any: { gt: 1 } } });
+orders.list({ total: some(gt(1)) });
 // @ts-expect-error
 orders.list({}, { expand: { usr: users } });
 // @ts-expect-error
@@ -208,14 +209,14 @@ export async function patchFromUser(users: Collection<{ name: string; role: 'gue
 
 // ---- Arguments that are built apart from their call, with dates and with values that may be undefined
 
-const paidOrders: Filter<Order> = { paid: { gte: new Date() }, $or: [{ paid: new Date() }, { user: 'ada' }] };
+const paidOrders: Filter<Order> = { paid: gte(new Date()), $or: [{ paid: new Date() }, { user: 'ada' }] };
 const payment: Patch<Order> = { paid: new Date(), total: numbers[0] };
 const byPayment: ListOptions<Order> = { sort: '-paid', limit: numbers[0], q: texts[0] };
-const changed: Filter<Booking> = { changes: { any: { at: { lt: new Date() } } }, ends: { in: [new Date(), null] } };
+const changed: Filter<Booking> = { changes: some({ at: lt(new Date()) }), ends: isIn([new Date()]) };
 await orders.page(paidOrders, byPayment);
 await orders.patchAll(paidOrders, payment);
 await db.transaction((tx) => tx.list(bookings, changed));
-const soon: Filter<{ days: Date[] }> = { days: { any: { lt: new Date() }, contains: new Date() } };
+const soon: Filter<{ days: Date[] }> = { days: some(lt(new Date())).contains(new Date()) };
 await db.collection<{ days: Date[] }>('holidays').count(soon);
 await tickets.patch(1, z.object({ subject: z.string(), replies: z.number() }).partial().parse({}));
 new Coracle('db1:8001', { token: texts[0] });
@@ -269,13 +270,13 @@ tickets.list({}, { onlyFields: 'team' });
 
 // $not is always an operator, whatever the fields are called.
 const files = db.collection<{ exists: boolean; prefix: string; $not: number }>('files');
-await files.count({ $not: { exists: false, prefix: 'Dr' }, '/$not': { gt: 1 } });
-// @ts-expect-error: this would negate a condition on the field gt
-await files.count({ $not: { gt: 1 } });
+await files.count({ $not: { exists: false, prefix: 'Dr' }, '/$not': gt(1) });
+// @ts-expect-error: $not takes a filter
+await files.count({ $not: gt(1) });
 
 // The calls for one document take a filter.
 await tickets.get(1, { where: { team } });
-await tickets.update(1, (old) => old, { where: { team: { in: [team] } } });
+await tickets.update(1, (old) => old, { where: { team: isIn([team]) } });
 await db.read((view) => [view.get(tickets, 1, { where: { team } })]);
 await db.transaction(async (tx) => {
   texts.push((await tx.get(tickets, 1, { where: { team } }))?.subject);
@@ -294,3 +295,43 @@ await owned.delete(1, { where: { owner: team } });
 await db.transaction((tx) => tx.put(owned, 1, { owner: team }, { where: { owner: team, n: 0 } }));
 // @ts-expect-error
 await owned.get(1, { where: { onwer: team } });
+
+// ---- Only functions are operators, and null is no value
+
+const anything = db.collection('any');
+let range: Operators<number> = gte(10);
+range = range.lt(20);
+await orders.count({ total: range, scores: some({ $or: [gt(5), lt(1)] }), paid: exists(false) });
+await orders.count({ ...trustedFilter(JSON.parse(texts[0]!)), user: 'ada' });
+await anything.count({ a: eq({ b: null }), $or: [{ c: some({ d: 1 }) }, { $not: { é: 1 } }] });
+await anything.count({ [texts[0]!]: range });
+// @ts-expect-error
+orders.count({ total: { gt: 1 } });
+// @ts-expect-error
+orders.count({ paid: null });
+// @ts-expect-error
+orders.count({ lines: some({ product: 'oar', prodcut: 'oar' }) });
+// @ts-expect-error
+orders.count({ scores: some({ gt: 1 }) });
+// @ts-expect-error
+anything.count({ token: { ne: '' } });
+// @ts-expect-error
+anything.count({ $or: [{ $not: { token: null } }] });
+// @ts-expect-error
+anything.count({ tags: ['a'] });
+// @ts-expect-error
+anything.get(1, { where: { owner: { ne: '' } } });
+// @ts-expect-error
+anything.groups({}, { by: 'a', having: { count: { gt: 1 } } });
+// @ts-expect-error
+anything.count({ $has: { many: 'lines', by: 'orderId', filter: { n: { gt: 1 } } } });
+// @ts-expect-error
+anything.list({}, { join: { lines: { many: 'lines', by: 'orderId', filter: { n: { gt: 1 } } } } });
+// @ts-expect-error
+db.transaction((tx) => tx.deleteAll('any', { n: { gt: 1 } }));
+// @ts-expect-error
+ne(null);
+// @ts-expect-error
+notIn(['a', undefined]);
+// @ts-expect-error
+isNull(false);
