@@ -1,5 +1,7 @@
 // Converts between Dates and the form in which a table stores times: 2026-03-01T09:00:00.000Z. Documents have many
 // times, and this is several times faster than toJSON() and new Date(text), which know all forms.
+//
+// Also converts a time of any form into the one by which nodes sort it.
 
 export const DAY_MS = 86_400_000;
 const STORED_TIME = /^[1-9]\d{3}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])T(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d\.\d{3}Z$/;
@@ -34,4 +36,31 @@ export function dateOfStoredTime(text) {
   const seconds = 3600 * twoDigitsAt(text, 11) + 60 * twoDigitsAt(text, 14) + twoDigitsAt(text, 17);
   const ms = 1000 * seconds + 10 * twoDigitsAt(text, 20) + text.charCodeAt(22) - ZERO;
   return new Date(Date.UTC(year, twoDigitsAt(text, 5) - 1, twoDigitsAt(text, 8)) + ms);
+}
+
+// ---- The order of times
+
+// The forms that a node takes for a time with a zone (filter/iso_time.h). Date.parse() takes others too.
+const [HOUR, SIXTY] = [String.raw`([01]\d|2[0-3])`, String.raw`([0-5]\d)`];
+const ZONE = String.raw`(?: UTC|(?:[Zz]| ?([+-])${HOUR}(?::?${SIXTY})?)(?:\[.*\])?)`;
+const CLOCK = String.raw`${HOUR}:${SIXTY}(?::${SIXTY}(?:\.(\d+))?)?`;
+const ANY_ZONED_TIME = new RegExp(String.raw`^(\d{4}-\d\d-\d\d)[Tt ]${CLOCK}${ZONE}$`, 's');
+const ZONED_BYTES_MAX = 100;
+
+/** Returns a time with a zone in the form 2026-03-01T09:30:00.000000000Z, and any other text as it is.
+ *  @param {string} text */
+export function convertToUtc(text) {
+  const parts = ANY_ZONED_TIME.exec(text);
+  if (!parts || new TextEncoder().encode(text).length > ZONED_BYTES_MAX) return text;
+  const [, day, hour, minute, second = '00', fraction = '', sign, zoneHours = 0, zoneMinutes = 0] = parts;
+
+  // A Date takes the 30th of February for a day in March.
+  const local = new Date(`${day}T${hour}:${minute}:${second}Z`);
+  if (!isoTextOf(local)?.startsWith(day)) return text;
+
+  const offsetMinutes = (sign === '-' ? -1 : 1) * (60 * Number(zoneHours) + Number(zoneMinutes));
+  const utc = String(isoTextOf(new Date(local.getTime() - offsetMinutes * 60_000)));
+  // In UTC, the year may be -1 or 10000, which has a sign.
+  if (!/^\d/.test(utc)) return text;
+  return `${utc.slice(0, -'000Z'.length)}${fraction.slice(0, 9).padEnd(9, '0')}Z`;
 }

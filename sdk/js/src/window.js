@@ -10,6 +10,7 @@
 import { findCurrentNode } from './cluster.js';
 import { isPosition, segment, stepsOfPath } from './encode.js';
 import { FieldsSince } from './fields_since.js';
+import { convertToUtc } from './iso_times.js';
 import { LONG_PAGE_MAX, changesOf, fetchPage } from './matches.js';
 import { pageRequest } from './queries.js';
 import { schemaKindsOf } from './schema_kinds.js';
@@ -165,7 +166,10 @@ function rowOrder(keys, isCaseless) {
       const [x, y] = [steps.reduce(partOf, a), steps.reduce(partOf, b)];
       if (x === undefined && y === undefined) continue;
       if (x === undefined || y === undefined) return x === undefined ? 1 : -1;
-      const difference = sign * compareJson(x, y, isCaseless);
+      // Times go by their instants, and two spellings of one instant by their text. An id is never a time.
+      const isId = steps.length === 1 && steps[0] === 'id';
+      const byInstant = isId ? 0 : compareJson(instantOf(x), instantOf(y), isCaseless);
+      const difference = sign * (byInstant || compareJson(x, y, isCaseless));
       if (difference !== 0) return difference;
     }
     return compareIds(String(a.id), String(b.id));
@@ -182,6 +186,9 @@ export function compareIds(a, b) {
   }
   return a.length - b.length;
 }
+
+/** @param {unknown} value */
+const instantOf = (value) => (typeof value === 'string' ? convertToUtc(value) : value);
 
 /** @param {any} value */
 function rankOf(value) {
