@@ -12,7 +12,7 @@
 import { createHash, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { increment } from 'coracle'; // not from a registry: docs/clients.md says how to install it
+import { increment, lt } from 'coracle'; // not from a registry: docs/clients.md says how to install it
 
 /** An error that is the user's, with a message to show. */
 export class UserError extends Error {}
@@ -101,7 +101,7 @@ export async function openHelpDesk(db, sendMail, options = {}) {
   /** Reminds the agents once of each ticket that has been open for too long. */
   async function remind(lock) {
     for (; lock.held; await sleep(1000)) {
-      const created = { lt: new Date(Date.now() - remindAfterSeconds * 1000) };
+      const created = lt(new Date(Date.now() - remindAfterSeconds * 1000));
       for await (const { id, subject } of tickets.list({ status: 'open', reminded: false, created })) {
         await db.transaction((tx) => {
           tx.holding(lock); // a scheduler that has been replaced writes nothing

@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 
 const [via, folder, postgresPort] = process.argv.slice(2);
 const require = createRequire(new URL('../clients/', import.meta.url));
-const { Coracle, increment, serial } = await import(`${folder}/coracle.mjs`); // as the node serves it
+const { Coracle, gte, increment, isIn, serial } = await import(`${folder}/coracle.mjs`); // as the node serves it
 const loaded = require('postgres');
 const postgres = loaded.default ?? loaded;
 const { z } = require('zod');
@@ -37,7 +37,7 @@ const byId = (rows) => rows.sort((a, b) => a.id - b.id);
 // New ids may differ, since both sides leave gaps.
 const brief = (rows) => rows.map(({ code, tries }) => [code, tries]);
 const without = ({ code, ...rest }) => rest;
-const NOT_DONE = { state: { in: ['new', 'road', 'held'] } },
+const NOT_DONE = { state: isIn(['new', 'road', 'held']) },
   CITIES = ['address.city'],
   ZIPS = ['0', '1', '2', '3', '4'];
 const STATES = ['new', 'road', 'held', 'done'];
@@ -106,7 +106,7 @@ function client({ db, data, table }) {
       }
       return rows;
     },
-    count: () => each(ZIPS, (zip) => c.count({ 'address.zip': { gte: zip } })),
+    count: () => each(ZIPS, (zip) => c.count({ 'address.zip': gte(zip) })),
     groups: async () =>
       (await c.groups({}, { by: CITIES, sum: 'depot' }))
         .map((g) => [g.group['address.city'], g.count, g.sum.depot])

@@ -14,7 +14,7 @@ name mean:
 - `three`: the cluster has three nodes; other rows have one node.
 - `1ms`: a relay delays each request by about a millisecond. The rate is compared with that of `postgres-20-1ms`.
 - `python`: the callers use `AsyncCoracle`. PostgreSQL's callers still use Node.js.
-- `beside`: the client comes from `--beside SDK`, such as the folder `sdk` of an earlier release.
+- `beside`: the client comes from `--beside SDK`, such as the folder `sdk` of another commit.
 - `faults`: three clients use three nodes. `--kill` kills the leader nine times, and `--old PROGRAM` runs an older
   release on one node.
 

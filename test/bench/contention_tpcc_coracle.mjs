@@ -8,7 +8,7 @@ import { settings } from './postgres_servers.mjs';
 /** @import { Row, Store } from './contention_tpcc_workload.mjs' */
 
 /** @type {typeof import('../../sdk/js/coracle.js')} */
-const { Coracle, increment } = await import(`${settings.sdk}/js/coracle.js`);
+const { Coracle, gte, increment, isIn, lt } = await import(`${settings.sdk}/js/coracle.js`);
 
 const INDEXES = { customer: 'w,d,last,first', orders: 'w,d,c,o', new_order: 'w,d,o', order_line: 'w,d,o' };
 
@@ -115,9 +115,9 @@ export function connect({ urls, style }, counts) {
     async stockLevel({ w, d, threshold }) {
       counts.runs++;
       const { next } = /** @type {Row} */ (await db.collection('district').get(idOf(w, d)));
-      const sold = await db.collection('order_line').groups({ w, d, o: { gte: next - 20, lt: next } }, { by: 'i' });
+      const sold = await db.collection('order_line').groups({ w, d, o: gte(next - 20).lt(next) }, { by: 'i' });
       const ids = sold.map(({ group }) => idOf(w, Number(group.i)));
-      return db.collection('stock').count({ id: { in: ids }, quantity: { lt: threshold } });
+      return db.collection('stock').count({ id: isIn(ids), quantity: lt(threshold) });
     },
   };
 }

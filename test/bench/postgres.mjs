@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { setTimeout } from 'node:timers/promises';
+import { endsWith } from '../../sdk/js/coracle.js';
 import { readPackageIndex } from './data/documents.mjs';
 import { rowsWith } from './postgres_rows.mjs';
 import {
@@ -168,7 +169,7 @@ function checkAnswers({ data }, ours, theirs) {
 
 /** @param {any} sql @param {Collection<any>} packages */
 async function describeSearches(sql, packages) {
-  const ours = await packages.list({ id: { endsWith: '~0' } }, { match: 'vim', limit: 5 }).toArray();
+  const ours = await packages.list({ id: endsWith('~0') }, { match: 'vim', limit: 5 }).toArray();
   const theirs = await sql`SELECT id FROM search WHERE words @@ 'vim' AND id LIKE '%~0'
                            ORDER BY ts_rank(words, 'vim') DESC, id LIMIT 5`;
   console.log();

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, readdirSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { connectToPostgres, db, loadDocuments, settings } from './postgres_servers.mjs';
-import { PAGE_LIMIT } from './postgres_tables.mjs';
+import { PAGE_LIMIT, jsonOf } from './postgres_tables.mjs';
 
 /** @import { Collection } from '../../sdk/js/coracle.js' */
 /** @import { Query } from './postgres_shapes_rows.mjs' */
@@ -67,9 +67,9 @@ function comparable(figure = null) {
 const idsOf = (documents, { match, sort }) =>
   match && !sort ? documents.length : Array.from(documents, ({ id }) => id);
 
-/** @param {Record<string, any>} filter with one `in` @returns {Record<string, string>[]} a filter for each value */
+/** @param {Record<string, any>} filter with one isIn() @returns {Record<string, string>[]} a filter for each value */
 export function eachOf(filter) {
-  const [[name, { in: values }]] = Object.entries(filter);
+  const [[name, { in: values }]] = Object.entries(jsonOf(filter));
   return values.map((/** @type {string} */ value) => ({ [name]: value }));
 }
 

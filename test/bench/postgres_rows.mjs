@@ -1,5 +1,7 @@
 // The queries of postgres.mjs, each for Coracle and in SQL. A statement's column `answer` has what Coracle returns.
 
+import { contains, gt, some } from '../../sdk/js/coracle.js';
+
 /** @import { Collection } from '../../sdk/js/coracle.js' */
 
 /** `data` is what must be loaded. `page` has the options that all pages share. An indexed page should not slow down
@@ -62,9 +64,9 @@ const DAYS = { every: 'day', timeZone: 'Europe/Berlin', from: '2025-01-01', to: 
 /** @param {number} offset of the deep page @returns {Row[]} */
 export const rowsWith = (offset) => [
   SECTION,
-  list('a tag', { tag: { contains: 'works-with::fax' } }, {}, `WHERE doc->'tag' @> '["works-with::fax"]' ORDER BY id`),
+  list('a tag', { tag: contains('works-with::fax') }, {}, `WHERE doc->'tag' @> '["works-with::fax"]' ORDER BY id`),
   dependents('a field in an array of objects', { 'depends.*.name': 'libuv1' }),
-  dependents('the same with any', { depends: { any: { name: 'libuv1' } } }),
+  dependents('the same with any', { depends: some({ name: 'libuv1' }) }),
   list('a caseless order', {}, { sort: 'package', collation: 'caseless' }, "ORDER BY lower(doc->>'package'), id"),
   list('ids in descending order', {}, { sort: '-id' }, 'ORDER BY id DESC'),
   list('a deep offset', {}, { sort: 'size', offset }, `ORDER BY (doc->'size')::bigint, id OFFSET ${offset}`),
@@ -83,8 +85,8 @@ export const rowsWith = (offset) => [
     `SELECT (to_timestamp((doc->'created')::bigint) AT TIME ZONE '${DAYS.timeZone}')::date, count(*)
      FROM likes GROUP BY 1 ORDER BY 1`),
   count('a scan for a text', { priority: 'required' }, "doc->>'priority' = 'required'"),
-  count('a scan for a range', { sha256: { gt: 'ff' } }, "doc->>'sha256' > 'ff'"),
-  count('a scan that half match', { sha256: { gt: '8' } }, "doc->>'sha256' > '8'"),
+  count('a scan for a range', { sha256: gt('ff') }, "doc->>'sha256' > 'ff'"),
+  count('a scan that half match', { sha256: gt('8') }, "doc->>'sha256' > '8'"),
   groups('a scan for sums', 'packages', { by: 'priority', sum: 'size' },
     "SELECT doc->>'priority', sum((doc->'size')::bigint) FROM packages GROUP BY 1 ORDER BY 1"),
   { ...SECTION, name: 'pages, 64 at once', atOnce: 64, isIndexedPage: false },

@@ -17,6 +17,7 @@
 
 import { setTimeout } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { isIn } from '../../sdk/js/coracle.js';
 import { scattered } from './data/documents.mjs';
 import {
   askCoracle, askPostgres, backend, geometricMean, loadPostgres, processorMs, sql, waitUntilIdle,
@@ -56,10 +57,10 @@ async function writeSome(collection, table, { idOf }, bodies) {
   const added = deleted.map(() => idOf(bodies.length + draws++));
   const documents = [...ids.slice(deleted.length), ...added].map((id) => ({ id, ...bodies[draw()] }));
 
-  await sql.unsafe(table.statement(['deleteAll', { id: { in: ids } }]));
+  await sql.unsafe(table.statement(['deleteAll', { id: isIn(ids) }]));
   await loadDocuments(sql, 'loaded', documents);
   await sql.unsafe(`INSERT INTO ${table.name} ${table.selectLoaded()}; DROP TABLE loaded`);
-  await collection.deleteAll({ id: { in: deleted } });
+  await collection.deleteAll({ id: isIn(deleted) });
   await collection.addAll(documents, { existing: 'replace' });
   await waitUntilIdle();
 }

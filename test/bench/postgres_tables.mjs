@@ -7,6 +7,9 @@ export const PAGE_LIMIT = 20;
 /** @type {Record<string, string>} */
 const COMPARISONS = { eq: '=', ne: 'IS DISTINCT FROM', lt: '<', lte: '<=', gt: '>', gte: '>=' };
 
+/** Returns a filter with objects in place of its operators. @param {object} filter @returns {Record<string, any>} */
+export const jsonOf = (filter) => JSON.parse(JSON.stringify(filter));
+
 /** @param {unknown} value */
 const literal = (value) => (typeof value === 'string' ? `'${value.replaceAll("'", "''")}'` : String(value));
 /** @param {string[]} conditions @param {string} word */
@@ -129,7 +132,7 @@ export class Table {
 
   /** @param {Query} query */
   #where([, filter, options = {}, condition]) {
-    const conditions = [condition?.((name) => this.#field(name)) ?? this.#filter(filter)];
+    const conditions = [condition?.((name) => this.#field(name)) ?? this.#filter(jsonOf(filter))];
     if (options.match) conditions.push(`lexemes @@ ${textQueryOf(options)}`);
     if (options.q) conditions.push(this.#condition(options.search, 'contains', options.q));
     return `WHERE ${conditions.join(' AND ')}`;
@@ -199,7 +202,7 @@ export class Table {
     const all = hasDocument ? 'id, doc' : Object.keys(this.#set.columns).map((name) => this.#field(name));
     const [columns, order] = [options.fields ?? all, this.#order(options)];
     if (call === 'each') {
-      const [[name, { in: values }]] = Object.entries(filter);
+      const [[name, { in: values }]] = Object.entries(jsonOf(filter));
       return `SELECT found.* FROM unnest(ARRAY[${values.map(literal)}]) AS wanted, LATERAL (
                 SELECT ${columns} FROM ${this.name} WHERE ${this.#field(name)} = wanted ${order} LIMIT 1) AS found`;
     }

@@ -74,7 +74,7 @@ function coracle({ Coracle, increment }) {
       };
       const { position } = (await db.request('GET', '/v1/changes?collection=quiet')).body;
       await Promise.all([
-        repeat(() => db.collection('large').list({ filling: { contains: 'absent' } }, { signal }).toArray()),
+        repeat(() => db.collection('large').list({}, { q: 'absent', search: 'filling', signal }).toArray()),
         repeat(() => db.request('GET', `/v1/changes?collection=quiet&since=${position}&wait_ms=5000`, { signal })),
       ]);
     },

@@ -18,7 +18,7 @@ import { repeatAfterFailover } from './repeat.js';
 const FILTER_VALUES_MAX = 1000;
 
 /** Returns filters that together select the rows with one of these values.
- *  @param {string} field @param {unknown[]} values @returns {Row[]} */
+ *  @param {string} field @param {any[]} values @returns {Row[]} */
 export function filtersFor(field, values) {
   const filters = [];
   for (let i = 0; i < values.length; i += FILTER_VALUES_MAX) {

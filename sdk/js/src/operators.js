@@ -63,7 +63,7 @@ export const functionOf = (operator) => FUNCTION_NAMES.get(operator);
  *  @param {string} subject begins the message @param {null | undefined} value @param {string} operator */
 export function noValueError(subject, value, operator) {
   const remedy = value === undefined ? 'Is a variable unset? Give it a value, or leave the condition out. ' : '';
-  const place = operator.startsWith('contains') || operator === 'notContains' ? ' For elements, put them into some().' : '';
+  const place = /contains/i.test(operator) ? ' For a null in an array, write some(isNull()).' : '';
   return new TypeError(
     `${subject} has ${value}, which is no value in a filter. ${remedy}Write isNull() for a field that is null or ` +
       `missing, exists().isNull() for a stored null alone, or isNotNull() for any other value.${place}`,
@@ -165,7 +165,9 @@ function filterOfJson(saved, isElement) {
     if (JUNCTIONS.includes(key)) {
       return Array.isArray(value) ? value.map((each) => filterOfJson(each, isElement)) : filterOfJson(value, isElement);
     }
-    if (isRelation(key, value)) return 'filter' in value ? { ...value, filter: filterOfJson(value.filter, false) } : value;
+    if (isRelation(key, value)) {
+      return 'filter' in value ? { ...value, filter: filterOfJson(value.filter, false) } : value;
+    }
     return isPlainObject(value) ? new Operators(conditionsOfJson(key, value)) : value;
   });
 

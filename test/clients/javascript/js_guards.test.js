@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Coracle, increment, jsonPatch } from '../../../sdk/js/coracle.js';
+import { Coracle, eq, gte, increment, isIn, jsonPatch, ne, notIn, some } from '../../../sdk/js/coracle.js';
 import { Nodes } from '../../../sdk/js/src/nodes.js';
 import { withCluster } from '../lib/cluster.js';
 
@@ -16,10 +16,10 @@ async function filled(name, count, db = new Coracle(cluster.leader.url)) {
 test('a change that excludes an array or object as an id is refused', async () => {
   const items = await filled('ids', 3);
   const filters = [
-    { id: { ne: ['d0', 'd1'] } },
-    { '/id': { ne: { id: 'd0' } }, n: { gte: 0 } },
-    { $not: { id: { eq: ['d0'] } } },
-    { $or: [{ n: 9 }, { $not: { $not: { id: { ne: [] } } } }] },
+    { id: ne(['d0', 'd1']) },
+    { '/id': ne({ id: 'd0' }), n: gte(0) },
+    { $not: { id: eq(['d0']) } },
+    { $or: [{ n: 9 }, { $not: { $not: { id: ne([]) } } }] },
   ];
   for (const filter of filters) {
     const changes = [items.deleteAll(filter), items.patchAll(filter, { n: -1 }), items.claim(filter, { n: -1 })];
@@ -32,19 +32,19 @@ test('ne takes no array in a change, even if the field holds arrays', async () =
   const db = new Coracle(cluster.leader.url);
   const items = db.collection('tagged');
   await items.addAll([{ tags: ['a'], lines: [{ tags: ['a'] }] }, { tags: ['a', 'b'], lines: [] }]);
-  for (const filter of [{ tags: { ne: ['a', 'b'] } }, { lines: { any: { tags: { ne: ['a', 'b'] } } } }]) {
+  for (const filter of [{ tags: ne(['a', 'b']) }, { lines: some({ tags: ne(['a', 'b']) }) }]) {
     const refusal = { name: 'TypeError', message: /has an array for ne.*notIn/ };
     await assert.rejects(items.deleteAll(filter), refusal);
     await assert.rejects(db.transaction((tx) => tx.patchAll(items, filter, { n: 1 })), refusal);
     assert.equal(await items.count(filter), 1);
   }
-  assert.equal(await items.deleteAll({ $not: { tags: { eq: ['a', 'b'] } } }), 1);
+  assert.equal(await items.deleteAll({ $not: { tags: eq(['a', 'b']) } }), 1);
 });
 
-test('null is no list', async () => {
+test('a text is no list', async () => {
   const items = await filled('lists', 2);
-  for (const filter of [{ id: { notIn: null } }, { $not: { id: { in: null } } }]) {
-    await assert.rejects(items.deleteAll(filter), { name: 'TypeError', message: /"id" has null in place of the list/ });
+  for (const filter of [{ id: notIn('d0,d1') }, { $not: { id: isIn('d0,d1') } }]) {
+    await assert.rejects(items.deleteAll(filter), { name: 'TypeError', message: /"id" has "d0,d1" in place of the list/ });
   }
   assert.equal(await items.count(), 2);
 });
@@ -154,7 +154,7 @@ test('tx.deleteAll() takes its limit in each form of a whole number', async () =
   const db = new Coracle(cluster.leader.url);
   const items = await filled('limits', 7, db);
   for (const limit of [2, '2', 2n, '0']) {
-    assert.equal(await db.transaction((tx) => tx.deleteAll(items, { n: { gte: 0 } }, { limit })), Number(limit));
+    assert.equal(await db.transaction((tx) => tx.deleteAll(items, { n: gte(0) }, { limit })), Number(limit));
   }
   assert.equal(await items.count(), 1);
 });

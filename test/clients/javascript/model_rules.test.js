@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { z } from 'zod';
 import * as mini from 'zod/mini';
 import {
-  Coracle, createdAt, exclude, include, increment, jsonPatch, renamedFrom, serial, setTo,
+  Coracle, createdAt, exclude, exists, gt, include, increment, jsonPatch, lte, renamedFrom, serial, setTo, some,
 } from '../../../sdk/js/coracle.js';
 import { withCluster } from '../lib/cluster.js';
 
@@ -126,7 +126,7 @@ test('a bulk update that the model must see checks all matches first, and is one
   assert.deepEqual([error.code, error.violation.id, await raw.count({ low: 0 })], ['schema_violated', 'r1099', 1100]);
 
   const { mock } = t.mock.method(db, 'request');
-  assert.equal(await ranges.patchAll({ low: { lte: 0 } }, { low: increment(-1) }, { timeoutSeconds: 77 }), 1100);
+  assert.equal(await ranges.patchAll({ low: lte(0) }, { low: increment(-1) }, { timeoutSeconds: 77 }), 1100);
   const options = mock.calls.map((call) => call.arguments[2]);
   assert.ok(options.every(({ attemptSeconds }) => attemptSeconds === 77));
   assert.equal(new Set(options.flatMap(({ headers }) => headers?.Prefer.match(/change=\w+/) ?? [])).size, 1);
@@ -167,7 +167,7 @@ test('a transaction takes as many writes with a model as without', async () => {
   await raw.addAll(ids.map((id) => ({ id, low: 0, high: 0, note: id })));
   await db.transaction((tx) => ids.forEach((id) => tx.put(ranges, id, { low: 1, high: 2 })));
   await db.transaction((tx) => ids.forEach((id) => tx.patch(ranges, id, { low: 2 })));
-  assert.equal(await raw.count({ low: 2, note: { exists: true } }), 1000);
+  assert.equal(await raw.count({ low: 2, note: exists() }), 1000);
 });
 
 test('addAll() stores nothing if the model refuses a document', async () => {
@@ -257,10 +257,10 @@ test('records, tuples, intersections, jobs and zod/mini obey their rules', async
 test('a duration that is stored as text has no order', async () => {
   const [trips, , db] = open('trips', z.object({ takes: z.iso.duration(), legs: z.array(z.object({ takes: z.iso.duration() })) }));
   await trips.add({ takes: 'P2D', legs: [] });
-  const range = { takes: { gt: 'P10D' } };
+  const range = { takes: gt('P10D') };
   for (const call of [
     () => trips.page({}, { sort: '-takes' }), () => trips.count({ $not: range }), () => trips.deleteAll(range),
-    () => trips.first({ legs: { any: range } }), () => trips.first({ 'legs.takes': range.takes }),
+    () => trips.first({ legs: some(range) }), () => trips.first({ 'legs.takes': range.takes }),
     () => trips.groups({}, { max: 'takes' }), () => trips.live({}, assert.fail, { window: { sort: 'takes' } }),
     () => trips.changes(range), () => db.transaction((tx) => tx.list(trips, range)),
   ]) {

@@ -10,7 +10,7 @@ import * as pg from 'drizzle-orm/pg-core';
 import { createInsertSchema, createSelectSchema } from 'drizzle-zod';
 import * as v from 'valibot';
 import { z } from 'zod';
-import { Coracle, createdAt, jsonSchema, updatedAt } from '../../../sdk/js/coracle.js';
+import { Coracle, createdAt, jsonSchema, lt, updatedAt } from '../../../sdk/js/coracle.js';
 import { withCluster } from '../lib/cluster.js';
 
 const cluster = withCluster();
@@ -201,7 +201,7 @@ test('a time with a further rule is a time in a strict schema and in a table', a
     for (const level of [{ strict: true }, { table: true }]) {
       assert.equal((await bills.schema(model, level)).warnings, undefined);
       await bills.add({ due: AT });
-      assert.equal(await bills.count({ due: { lt: '2026-03-01T12:00:00+03:00' } }), 0);
+      assert.equal(await bills.count({ due: lt('2026-03-01T12:00:00+03:00') }), 0);
     }
   }
 });

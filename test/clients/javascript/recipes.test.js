@@ -9,7 +9,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { Coracle, increment, jsonPatch } from '../../../sdk/js/coracle.js';
+import { Coracle, exists, increment, jsonPatch } from '../../../sdk/js/coracle.js';
 import { withCluster } from '../lib/cluster.js';
 import { newProject } from '../lib/project.js';
 
@@ -92,8 +92,8 @@ test('a field is renamed while old and new programs write', { timeout: 60000 }, 
   const reference = readFileSync(new URL('../../../docs/reference/schemas.md', import.meta.url), 'utf8');
   const recipe = /^## Rename a field without downtime\n[^]*?^```js\n([^]*?)^```$/m.exec(reference)[1];
   const steps = recipe.replace(/^\/\/ Deploy version (\d).*/gm, 'await deploy($1);');
-  const migrate = new (async () => {}).constructor('db', 'deploy', 'jsonPatch', steps);
-  await Promise.all([runPrograms(), migrate(db, deploy, jsonPatch).finally(() => (hasEnded = true))]);
+  const migrate = new (async () => {}).constructor('db', 'deploy', 'exists', 'jsonPatch', steps);
+  await Promise.all([runPrograms(), migrate(db, deploy, exists, jsonPatch).finally(() => (hasEnded = true))]);
 
   const stored = await wallets.list().toArray();
   assert.deepEqual(new Map(stored.map(({ id, ...wallet }) => [id, wallet])), expected);

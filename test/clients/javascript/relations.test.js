@@ -3,7 +3,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
-import { Coracle, createdAt, defaultNow, renamedFrom, serial, updatedAt, withRemoved } from '../../../sdk/js/coracle.js';
+import {
+  Coracle, createdAt, defaultNow, gt, gtField, renamedFrom, serial, updatedAt, withRemoved,
+} from '../../../sdk/js/coracle.js';
 import { withCluster } from '../lib/cluster.js';
 
 const cluster = withCluster(['--nodes=1']);
@@ -37,7 +39,7 @@ test('serial ids and the default of now', async () => {
 
   let runs = 0;
   await Promise.all(Array.from({ length: 8 }, () => db.transaction((tx) => tx.insert(entries, { parent: runs++ }))));
-  assert.deepEqual([runs, await entries.count({ id: { gt: 8 } })], [8, 8]);
+  assert.deepEqual([runs, await entries.count({ id: gt(8) })], [8, 8]);
 });
 
 test('a long window of serial ids keeps its order while it is written', async () => {
@@ -75,7 +77,7 @@ test('joined documents have the Dates of their models', async () => {
   await entries.addAll([{ text: 'oar', due: AT }, { parent: 1, due: AT }]);
   await entries.declareSearch({ text: 1 });
   const up = { one: entries, by: 'parent', fields: 'due' };
-  const down = { many: 'joined', by: 'parent', fields: 'due', filter: { due: AT, id: { gt: 1 } }, join: { up } };
+  const down = { many: 'joined', by: 'parent', fields: 'due', filter: { due: AT, id: gt(1) }, join: { up } };
   const join = { up, down, child: { first: entries, by: 'parent', fields: 'due' }, unwanted: false };
   const filter = { $has: { many: entries, by: 'parent', filter: { id: 2 } } };
   const results = [
@@ -104,12 +106,18 @@ test('concurrent transactions decide by a join', async () => {
   assert.equal(await entries.count({ parent: id }), 3);
 });
 
-test('a console that throws fails no read with a warning', async (t) => {
-  const [entries, db] = await declare('warned');
-  await db.request('PUT', '/v1/collections/warned/references/parent?to=numbered');
-  const warn = t.mock.method(console, 'warn', () => assert.fail('no warnings allowed'));
-  assert.equal(await entries.count({ $has: { one: entries, by: 'parent' } }), 0);
-  assert.equal(warn.mock.callCount(), 1);
+test('fields takes the names of a join, whose values keep the types of its model', async () => {
+  const [entries, db] = await declare('named');
+  await entries.addAll([{ id: 1, due: AT }, { id: 2, parent: 1 }]);
+  const join = { up: { one: entries, by: 'parent' } };
+  const [options, expected] = [{ join, fields: ['parent', 'up.due'], sort: 'up.due' }, { parent: 1, up: { due: AT } }];
+  assert.deepEqual(await entries.list({ id: 2 }, options).toArray(), [expected]);
+  assert.deepEqual((await entries.paginate({ id: 2 }, options)).documents, [expected]);
+  const part = await db.transaction((tx) => tx.get(entries, 2, { join, onlyFields: options.fields }));
+  assert.deepEqual(part, { id: 2, ...expected });
+
+  await assert.rejects(entries.first({}, { join, fields: 'parent' }), { code: 'invalid_parameter' });
+  assert.equal(await entries.count({ 'up.due': AT }, { join }), 1);
 });
 
 test('a report takes the types of each path from the model that has it', async () => {
@@ -122,9 +130,9 @@ test('a report takes the types of each path from the model that has it', async (
 
   const join = { payer: { one: customers, by: 'to' } };
   const compute = { more: { plus: ['payer.points', 'cents', 1n] } };
-  const found = await invoices.first({ 'payer.since': AT, due: { gtField: 'payer.since' } }, { join, compute });
+  const found = await invoices.first({ 'payer.since': AT, due: gtField('payer.since') }, { join, compute });
   assert.deepEqual([found.id, found.payer.since, found.more], [2, AT, 2n ** 60n + 3n]);
-  const options = { join, by: 'payer.since', max: ['payer.points', 'due'], having: { 'max.due': { gt: AT } } };
+  const options = { join, by: 'payer.since', max: ['payer.points', 'due'], having: { 'max.due': gt(AT) } };
   assert.deepEqual(await invoices.groups({}, options), [
     { group: { 'payer.since': AT }, count: 2, max: { 'payer.points': 2n ** 60n, due: later } },
   ]);

@@ -11,7 +11,9 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { z } from 'zod';
-import { Coracle, createdAt, increment, updatedAt } from '../../../sdk/js/coracle.js';
+import {
+  Coracle, createdAt, exists, gt, increment, isIn, isNotNull, isNull, ne, notIn, updatedAt,
+} from '../../../sdk/js/coracle.js';
 import { withCluster } from '../lib/cluster.js';
 import { NO_ADAPTERS, newProject, runNode } from '../lib/project.js';
 
@@ -178,15 +180,15 @@ test('right filters on enums pass in each form that the client sends, and wrong 
   const tasks = await declare(db, 't-filters');
   await tasks.addAll([{}, { colour: 'red', rank: 2 }]);
   for (const filter of [
-    { rank: 1 }, { rank: { ne: 1 } }, { rank: { in: [2] } }, { rank: { notIn: [2] } }, { rank: { gt: 1 } },
-    { colour: null }, { colour: { ne: null } }, { colour: { in: [null, 'blue'] } },
+    { rank: 1 }, { rank: ne(1) }, { rank: isIn([2]) }, { rank: notIn([2]) }, { rank: gt(1) },
+    { colour: isNull() }, { colour: isNotNull() }, { $or: [{ colour: exists().isNull() }, { colour: 'blue' }] },
   ]) {
     for (const form of [filter, { $and: [filter] }, { $or: [filter] }, { $not: filter }]) {
       const counts = await Promise.all([tasks.count(form), db.transaction((tx) => tx.count(tasks, form))]).catch(String);
       assert.deepEqual([form, counts], [form, [1, 1]]);
     }
   }
-  await assert.rejects(tasks.deleteAll({ state: { ne: 'opne' } }), { code: 'invalid_field' });
+  await assert.rejects(tasks.deleteAll({ state: ne('opne') }), { code: 'invalid_field' });
   await assert.rejects(tasks.count({ $not: { rank: 3 } }), { code: 'invalid_field' });
   await assert.rejects(tasks.live({ state: 'opne' }, assert.fail).done, { code: 'invalid_field' });
   assert.equal(await tasks.count(), 2);
@@ -197,7 +199,7 @@ test('live lists follow nulls, defaults and a filling', LIMIT, async (t) => {
   const tasks = await declare(db, 't-live');
   await tasks.put('a', { colour: 'red', rank: 2 });
   const shown = [undefined, undefined];
-  [{ colour: null }, { rank: 1 }].forEach((filter, i) => tasks.live(filter, (documents) => (shown[i] = documents)));
+  [{ colour: isNull() }, { rank: 1 }].forEach((filter, i) => tasks.live(filter, (documents) => (shown[i] = documents)));
   await until(() => shown.every((documents) => documents?.length === 0));
   const { updated } = await tasks.patch('a', { colour: null, rank: null });
   await until(() => shown.every((documents) => documents.length === 1));
@@ -405,7 +407,7 @@ test('a Date that a model has read keeps its microseconds, and a model must name
     await write();
     assert.equal((await raw.get('a')).at, exact);
   }
-  assert.deepEqual([await events.count({ at }), await events.count({ at: { gt: at } })], [1, 0]);
+  assert.deepEqual([await events.count({ at }), await events.count({ at: gt(at) })], [1, 0]);
   at.setUTCFullYear(2027);
   await events.put('b', { at, n: 0 });
   assert.equal((await raw.get('b')).at, '2027-02-01T00:00:00.123000Z');

@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Coracle, increment, jsonPatch, setTo } from '../../../sdk/js/coracle.js';
+import { Coracle, gte, increment, isIn, jsonPatch, ne, setTo } from '../../../sdk/js/coracle.js';
 import { copyAsJson } from '../../../sdk/js/src/encode.js';
 import { parse, stringify } from '../../../sdk/js/src/json.js';
 import { Turn } from '../../../sdk/js/src/turns.js';
@@ -79,7 +79,7 @@ test('a burst takes few runs: of nested transactions, of transfers, and of diffe
   const bursts = [
     async (tx) => [await addTo(tx, 'burst', 'a'), await db.transaction((inner) => inner.get('burst', 'a'))],
     async (tx, i) => [await addTo(tx, 'burst', i % 3, -1), await addTo(tx, 'burst', (i + 1) % 3)],
-    async (tx, i) => tx.put('seats', await tx.count('seats', { owner: { ne: i } }), { owner: i }),
+    async (tx, i) => tx.put('seats', await tx.count('seats', { owner: ne(i) }), { owner: i }),
   ];
   for (const build of bursts) {
     let runs = 0;
@@ -188,7 +188,7 @@ test('reads and writes take effect in the order of their calls', async () => {
 test('a change by filter chooses again if an earlier one has written its match', async () => {
   const db = connect();
   const stock = db.collection('stock');
-  const take = (tx) => tx.patchAll(stock, { n: { gte: 1 } }, { n: increment(-1) });
+  const take = (tx) => tx.patchAll(stock, { n: gte(1) }, { n: increment(-1) });
   const drop = (tx) => tx.deleteAll(stock, { n: 2 });
   const reset = (tx) => tx.put(stock, 1, { n: 0 });
   const count = (tx) => tx.count(stock, { n: 2 });
@@ -224,10 +224,10 @@ test('a filter that is too long for conditions keeps the values that it had at t
   const long = connect().collection('long');
   await long.addAll([{ id: 'a' }, { id: 'b' }]);
   const ids = ['a', ...Array.from({ length: 2000 }, (_, i) => `missing-${i}`)];
-  const list = long.list({ id: { in: ids } });
+  const list = long.list({ id: isIn(ids) });
   ids[0] = 'b';
   assert.deepEqual(await list.toArray(), [{ id: 'a' }]);
-  assert.throws(() => long.list({ id: { in: [...ids, NaN] } }), /JSON has no NaN/);
+  assert.throws(() => long.list({ id: isIn([...ids, NaN]) }), /JSON has no NaN/);
 });
 
 test('the quick copy of a document equals the copy through its text', () => {

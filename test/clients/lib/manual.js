@@ -9,7 +9,7 @@ const FIRST_PROGRAMS = { js: 'docs/clients.md', python: 'docs/python.md' };
 export const PROGRAMS = {
   js: [
     'docs/clients.md', 'docs/relations.md', 'docs/reports.md', 'docs/transactions.md', 'docs/recipes.md',
-    'docs/reference/frameworks.md',
+    'docs/reference/clients.md', 'docs/reference/frameworks.md',
   ],
   python: ['docs/python.md', 'docs/reports.md', 'docs/transactions.md', 'docs/reference/python.md'],
 };
