@@ -112,7 +112,7 @@ function partsOf(filter, place) {
     } else if (typeof value === 'object' && value instanceof Operators) {
       for (const part of partsOfOperators(key, value, place)) parts.push(part);
     } else if (value === null || value === undefined) {
-      throw noValueError(`The filter on "${key}"`, value, 'eq');
+      throw noValueError(`The filter on "${key}"`, value);
     } else if (isContainer(value)) {
       throw containerError(key, value);
     } else {

@@ -60,24 +60,24 @@ export const functionOf = (operator) => FUNCTION_NAMES.get(operator);
 // ---- Null is no value
 
 /** Returns the error for null or undefined, which often comes from an unset variable.
- *  @param {string} subject begins the message @param {null | undefined} value @param {string} operator */
-export function noValueError(subject, value, operator) {
+ *  @param {string} subject begins the message @param {null | undefined} value */
+export function noValueError(subject, value) {
   const remedy = value === undefined ? 'Is a variable unset? Give it a value, or leave the condition out. ' : '';
-  const place = /contains/i.test(operator) ? ' For a null in an array, write some(isNull()).' : '';
   return new TypeError(
     `${subject} has ${value}, which is no value in a filter. ${remedy}Write isNull() for a field that is null or ` +
-      `missing, exists().isNull() for a stored null alone, or isNotNull() for any other value.${place}`,
+      'missing, exists().isNull() for a stored null alone, or isNotNull() for any other value. ' +
+      'To test one element of an array, put that into some().',
   );
 }
 
 /** Returns the operand, or a copy of a list. @param {string} subject @param {string} operator @param {any} operand */
 function requireValues(subject, operator, operand) {
-  if (operand === null || operand === undefined) throw noValueError(subject, operand, operator);
+  if (operand === null || operand === undefined) throw noValueError(subject, operand);
   if (typeof operand !== 'object' || !TAKES_LIST.includes(operator)) return operand;
   if (!Array.isArray(operand) && !isSet(operand)) return operand;
   const values = [...operand];
   for (const value of values) {
-    if (value === null || value === undefined) throw noValueError(`The list of ${subject}`, value, operator);
+    if (value === null || value === undefined) throw noValueError(`The list of ${subject}`, value);
   }
   return values;
 }

@@ -152,6 +152,8 @@ test('no change by filter is refused for a field that no row has yet', async () 
     [where('role', 'admin', 'ne'), 1],
     [where('role', 'admin', 'ne', 'insensitive'), 1],
     [where('role', ['admin'], 'not_in'), 1],
+    [where('role', ['admin', null], 'not_in'), 1],
+    [where('role', ['admin', null], 'in'), 0],
     [where('n', 1, 'ne'), 1],
     [where('role', null), 1],
     [where('role', null, 'ne'), 0],

@@ -3,7 +3,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
-import { Coracle, increment } from '../../../sdk/js/coracle.js';
+import {
+  Coracle, contains, eq, eqCaseless, exists, gte, increment, isIn, lt, lte, ne, notContains, prefix, some,
+} from '../../../sdk/js/coracle.js';
 import { withCluster } from '../lib/cluster.js';
 
 const cluster = withCluster();
@@ -49,21 +51,23 @@ const ORDERS = [
 
 /** Yields filters that the value at this pointer meets, and those of all its parts. */
 function* filtersFor(path, value) {
-  const on = (operator, operand) => ({ [path]: { [operator]: operand } });
-  yield* [on('eq', value), on('exists', true), { $not: on('ne', value) }];
-  if (value === null || typeof value !== 'object') yield* [on('in', [value]), { $or: [on('eq', value), { id: 0 }] }];
-  if (['string', 'number'].includes(typeof value)) yield* [on('lte', value), { $and: [on('gte', value)] }];
-  if (typeof value === 'string') yield* [on('prefix', value.slice(0, 3)), on('contains', value)];
-  if (typeof value === 'string') yield on('eqCaseless', value);
-  if (value === null || typeof value !== 'object') return;
+  const on = (condition) => ({ [path]: condition });
+  // With a *, isNull() would have to hold for every element. some() asks for such a null below.
+  if (value === null && !path.includes('*')) yield on(exists().isNull());
+  if (value === null) return;
+  yield* [on(eq(value)), on(exists()), { $not: on(ne(value)) }];
+  if (typeof value !== 'object') yield* [on(isIn([value])), { $or: [on(eq(value)), { id: 0 }] }];
+  if (['string', 'number'].includes(typeof value)) yield* [on(lte(value)), { $and: [on(gte(value))] }];
+  if (typeof value === 'string') yield* [on(prefix(value.slice(0, 3))), on(contains(value)), on(eqCaseless(value))];
+  if (typeof value !== 'object') return;
   for (const [name, part] of Object.entries(value)) {
     yield* filtersFor(`${path}/${name}`, part);
     if (!Array.isArray(value)) continue;
     yield* filtersFor(`${path}/*`, part);
-    if (typeof part !== 'object') yield* [on('any', { eq: part }), { $not: on('notContains', part) }];
+    if (typeof part !== 'object') yield* [on(some(eq(part))), { $not: on(notContains(part)) }];
     if (part?.constructor !== Object) continue;
     for (const [field, inner] of Object.entries(part)) {
-      yield on('any', { [field]: typeof inner === 'object' ? { eq: inner } : inner });
+      yield on(some({ [field]: inner === null ? exists().isNull() : typeof inner === 'object' ? eq(inner) : inner }));
     }
   }
 }
@@ -82,7 +86,7 @@ test('every path and value of a valid document can be asked for', async (t) => {
     }
   }
   t.diagnostic(`${asked} filters`);
-  assert.equal(await orders.count({ count: { in: Array.from({ length: 6000 }, (_, n) => n) } }), 1);
+  assert.equal(await orders.count({ count: isIn(Array.from({ length: 6000 }, (_, n) => n)) }), 1);
   await assert.rejects(orders.count({ cuont: 5 }), { code: 'invalid_field' });
   // zod's JSON Schema for an intersection does not say that its parts are loose.
   await assert.rejects(orders.add({ both: { a: 1, b: at, other: 1 } }), { code: 'schema_violated' });
@@ -93,10 +97,10 @@ test('every path and value of a valid document can be asked for', async (t) => {
 test('transactions, cursors and live lists compare times as times', async () => {
   await new Coracle(cluster.leader.url).collection('bills').schema(Order, { strict: true });
   const db = new Coracle(cluster.leader.url);
-  const [bills, due] = [db.collection('bills'), { at: { gte: '2026-03-29T03:00:00.25+02:00' } }];
+  const [bills, due] = [db.collection('bills'), { at: gte('2026-03-29T03:00:00.25+02:00') }];
   await bills.addAll([{ id: 'a', at }, { id: 'b', at }, { id: 'early', at: new Date(Date.parse(at) - 1) }]);
   assert.equal(await db.transaction((tx) => tx.patchAll(bills, due, { count: increment(1) })), 2);
-  await assert.rejects(db.transaction((tx) => tx.deleteAll(bills, { cuont: { lt: 1 } })), { code: 'invalid_field' });
+  await assert.rejects(db.transaction((tx) => tx.deleteAll(bills, { cuont: lt(1) })), { code: 'invalid_field' });
   const { next } = await bills.paginate(due, { sort: '-at', limit: 1 });
   assert.equal((await bills.paginate(due, { sort: '-at', cursor: next })).documents.length, 1);
   let live;

@@ -46,7 +46,7 @@ test('objects, dates and sets of another realm', async () => {
   await items.schema(foreign('{ required: ["n"] }'));
   await items.put('a', foreign('{ n: 1, at: new Date(5), size: { x: 1 } }'));
   await items.patch('a', foreign('{ size: { x: increment(1) } }'));
-  const filter = foreign('{ n: { in: new Set([1]) }, $or: [{ at: new Date(5) }], size: { eq: { x: 2 } } }');
+  const filter = foreign('{ n: isIn(new Set([1])), $or: [{ at: new Date(5) }], size: eq({ x: 2 }) }');
   assert.equal(await items.count(filter), 1);
   // Inherited conditions would be dropped.
   await assert.rejects(items.count(Object.create({ __proto__: null, n: 2 })), TypeError);

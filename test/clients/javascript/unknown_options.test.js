@@ -112,8 +112,10 @@ test('so do the functions, and the options inside options', async () => {
   };
   const withoutOptions = [
     'Conflict', 'CoracleError', 'ExactNumber', 'Unavailable', 'createdAt', 'defaultNow', 'exclude', 'include', 'jsonPatch',
-    'renamedFrom', 'serial', 'setTo', 'updatedAt', 'withRemoved',
+    'renamedFrom', 'serial', 'setTo', 'trustedFilter', 'updatedAt', 'withRemoved',
   ];
+  const isOperator = (name) => name in client.exists(); // a chain has each operator as a method
+  withoutOptions.push(...Object.keys(client).filter(isOperator));
   assert.deepEqual(Object.keys(client).sort(), [...Object.keys(calls), ...withoutOptions].sort());
   calls.window = [(window) => items.live({}, nothing, { window }), 'limit'];
   calls.join = [(options) => items.get('a', { join: { x: { one: 'a', by: 'b', ...options } } }), 'fields'];
