@@ -32,5 +32,7 @@ export interface CoracleAdapterOptions {
  *    last attempt's rows.
  *  - `contains` always ignores case and accents, and `ends_with` always ignores case. `lt`, `lte`, `gt` and `gte` never
  *    ignore case.
- *  - `ne` and `not_in` also match `null`. */
+ *  - `ne` and `not_in` also match `null`.
+ *  - A deletion or `updateMany` that asks for a `null` in `role`, or negates a value of it, is refused while no row has
+ *    that field and a match has a name like `roles`. Give one of two such fields another `fieldName` from the start. */
 export function coracleAdapter(db: Coracle, options?: CoracleAdapterOptions): (options: BetterAuthOptions) => DBAdapter;

@@ -145,9 +145,14 @@ test('odd names and values are data', async () => {
   assert.equal(await count('null'), 1);
 });
 
-test('no change by filter is refused for a field that no row has yet', async () => {
+test('no bulk change is refused for a field that no row has yet, unless a stored name is one slip away', async () => {
   const optional = (type) => ({ type, required: false });
-  const adapter = withItems('new.', { role: optional('string'), roles: optional('string'), n: optional('number'), at: optional('date') });
+  const fields = { role: optional('string'), roles: optional('string'), n: optional('number'), at: optional('date') };
+  const similar = withItems('similar.', fields);
+  await similar.create({ model: 'item', data: { roles: 'a' } });
+  await assert.rejects(similar.deleteMany({ model: 'item', where: where('role', null) }), /Did you mean roles/);
+
+  const adapter = withItems('new.', { ...fields, roles: { ...fields.roles, fieldName: 'allRoles' } });
   const cases = [
     [where('role', 'admin', 'ne'), 1],
     [where('role', 'admin', 'ne', 'insensitive'), 1],
