@@ -39,7 +39,7 @@ struct examination {
 
 /* Returns true if the response shows that every node of its cluster will do. */
 static bool meets_need(const struct version_check *check, const struct http_client_reply *reply) {
-  return reply->protocol >= (check->need == NEEDS_OWN_RELEASE ? PROTOCOL_VERSION : PROTOCOL_FIRST);
+  return reply->protocol >= (check->need == NEEDS_OWN_RELEASE ? PROTOCOL_VERSION : PROTOCOL_OLDEST_PEER);
 }
 
 static bool get(struct examination *e, const char *node, const char *path) {
