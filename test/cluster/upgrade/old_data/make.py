@@ -465,8 +465,9 @@ def make_mistakes_with_notes(node: Node, part: str) -> dict[str, int]:
     db, purses = Database(node), f"purses-{part}"
 
     def patch(name: str, body: object) -> int:
-        assert db.send("PATCH", f"{purses}/{name}", body).status == 200
-        return int(node.view()["applied"])
+        answer = db.send("PATCH", f"{purses}/{name}", body)
+        assert answer.status == 200, answer
+        return int(answer.revision)
 
     def increment(by: int) -> object:
         return [{"op": "increment", "path": "/coins", "value": by}]
@@ -480,6 +481,7 @@ def make_mistakes_with_notes(node: Node, part: str) -> dict[str, int]:
         db.put(f"{purses}/{name}", {"coins": 100})
         revisions[name] = patch(name, mistake)
         patch(name, later)
+    assert db.get(f"{purses}/undone")["coins"] == 157
     command(node, "undo", revisions["undone"], "--data-dir", node.data_dir, "--yes")
     assert db.get(f"{purses}/undone")["coins"] == 107
     return revisions

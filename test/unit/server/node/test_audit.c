@@ -119,7 +119,7 @@ TEST(a_new_cluster_logs_only_a_later_raise_and_not_again_after_a_restart) {
   assert_answer(w, leader, "POST", "/v1/cluster/upgrade", NULL, 200, NULL);
   world_run(w, 1000);
   for (int i = 0; i < 3; i++)
-    assert_true(world_has_logged(w, i, "protocol version was raised to 17: nodes can no longer go back"));
+    assert_true(world_has_logged(w, i, "protocol version was raised to 18: nodes can no longer go back"));
 
   world_kill(w, follower);
   world_start(w, follower);
