@@ -1,4 +1,4 @@
-// Until a cluster's upgrade is finished, a change by filter has no idempotency key, so the client does not repeat it.
+// The client gives a bulk change or a claim up if its retries cannot tell the outcome.
 // The adapters know that theirs are safe to repeat, and a sign-out must not fail because the leader has changed.
 
 const ATTEMPTS_MAX = 3;
