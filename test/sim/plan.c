@@ -190,7 +190,6 @@ static void draw_store(struct plan *plan) {
 /* With small slices, a scan of a few documents takes many turns, and writes arrive in between. */
 static void draw_bookings(struct plan *plan, struct random *random) {
   static const unsigned slices[] = {0, 1, 100, 400, 2000};
-  plan->older = 0;
   plan->unchecked_percent = between(random, 15, 65);
   plan->has_indexes = !one_in(random, 3);
   plan->slice_units = slices[random_below(random, sizeof slices / sizeof *slices)];
@@ -212,7 +211,6 @@ static void draw_crowd(struct plan *plan, struct random *random) {
   for (int i = 0; i < plan->nodes; i++) plan->drift_ppm[i] /= TAMED;
   if (plan->workload >= WORKLOAD_BOOKINGS) draw_bookings(plan, random);
   if (plan->workload != WORKLOAD_SIGNUPS) return;
-  plan->older = 0;
   if (!one_in(random, 4)) plan->operations_per_turn = 1; /* a declaration then takes several steps */
 }
 
