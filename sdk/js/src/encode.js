@@ -153,11 +153,9 @@ function hasChange(value) {
   return false;
 }
 
-// The patch {lines: {1: {n: 3}}} changes an element if `lines` is an array. The client adds one of two marks.
-// - A merge patch gets "$elements":null in each object whose names are all positions. Without it, a leader of the last
-//   release would replace the array.
-// - A JSON patch gets "merge":0 beside "parents":true, so that the node applies the rules of a merge patch. In an
-//   array, `add` then replaces an existing element, and `remove` fails. At the top, only a dotted name needs them.
+// The patch {lines: {1: {n: 3}}} changes an element if `lines` is an array. So a JSON patch gets "merge":0 beside
+// "parents":true, and the node applies the rules of a merge patch. In an array, `add` then replaces an existing
+// element, and `remove` fails. At the top, only a dotted name needs them.
 export const ELEMENTS = '$elements';
 const MERGES = { parents: true, merge: 0 };
 export const isPosition = (/** @type {string} */ name) => /^(0|[1-9]\d{0,18})$/.test(name);
@@ -177,21 +175,6 @@ function withoutUnsetObjects(value, isRoot = false) {
   }
   const isUnset = fields.length > 0 && fields.every((field) => result[field] === undefined);
   return isUnset && !isRoot ? undefined : result;
-}
-
-/** Returns the merge patch, or a copy with a mark in each object that may name elements.
- *  @param {any} value @returns {any} */
-function markElements(value, isRoot = false) {
-  if (!isRecord(value) || typeof value.toJSON === 'function') return value;
-  const fields = givenFields(value);
-  let marked = !isRoot && fields.length > 0 && fields.every(isPosition) ? { ...value, [ELEMENTS]: null } : value;
-  for (const field of fields) {
-    const inner = markElements(value[field]);
-    if (Object.is(inner, value[field])) continue;
-    if (marked === value) marked = { ...value };
-    marked[field] = inner;
-  }
-  return marked;
 }
 
 /** @param {string} field */
@@ -240,5 +223,5 @@ export function encodePatch(patch) {
   }
   if (!hasInnerObject(changes)) return changes;
   const given = withoutUnsetObjects(changes, true);
-  return hasChange(given) ? appendOperations([], given, '') : markElements(given, true);
+  return hasChange(given) ? appendOperations([], given, '') : given;
 }

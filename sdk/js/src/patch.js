@@ -1,7 +1,7 @@
 // Applies a patch as a node does, so that a transaction can read what it has patched, and a model can check it. The
 // node's result is the one that is stored.
 
-import { ELEMENTS, copyAsJson, isPosition } from './encode.js';
+import { copyAsJson, isPosition } from './encode.js';
 import { Conflict } from './errors.js';
 import { ExactNumber, parse, stringify } from './json.js';
 import { isPlainObject } from './options.js';
@@ -84,7 +84,7 @@ const failForElement = () => failPatch('null removes no element of an array');
 function merge(target, patch) {
   if (!isPlainObject(patch)) return patch;
   if (Array.isArray(target)) {
-    const names = Object.keys(patch).filter((name) => name !== ELEMENTS || patch[name] !== null);
+    const names = Object.keys(patch);
     if (names.length === 0 || !names.every((name) => isPosition(name) && Number(name) < target.length)) {
       failPatch('an object for an array must name existing elements. To replace the array, use setTo()');
     }
