@@ -151,7 +151,8 @@ static unsigned ambiguities_of_negation(struct marking *m, struct condition *c, 
   c->negated_types = use.types;
   /* People also write this alternative from their habits in SQL or MongoDB, and not to allow other types. */
   if (use.takes_odd_values) return c->op == OPERATOR_EQ ? AMBIGUITY_SPELLING : 0;
-  return may_be_misspelt(m, c->field, scope) ? AMBIGUITY_TYPE | AMBIGUITY_MISSING : AMBIGUITY_TYPE;
+  const bool must_exist = !c->may_be_operator && may_be_misspelt(m, c->field, scope);
+  return must_exist ? AMBIGUITY_TYPE | AMBIGUITY_MISSING : AMBIGUITY_TYPE;
 }
 
 static unsigned ambiguities_of_range(const struct condition *c, struct field_use use) {

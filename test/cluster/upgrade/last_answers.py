@@ -15,8 +15,8 @@ from pathlib import Path
 from urllib.parse import quote, urlencode
 
 import pytest
-from filter_model import (Condition, Junction, as_json, as_query, draw_condition, draw_documents, draw_filter,
-                          instant_of, matches, values_at)
+from filter_model import (PERIOD, Condition, Junction, all_conditions, as_json, as_query, draw_condition,
+                          draw_documents, draw_filter, instant_of, matches, values_at)
 from last_release import OLD_BINARY, of_old_nodes
 from lines import NDJSON
 from process import die_with_parent
@@ -61,6 +61,10 @@ def has_zoned_times(documents, sort):
     fields = [field.lstrip("-") for field in sort.split(",") if field not in ("", "id")]
     return any(isinstance(value, str) and instant_of(value) is not None
                for field in fields for document in documents for value in values_at(document, field.split(".")))
+
+
+def takes_a_period(filter):
+    return any(c.operator in ("lte", "gt") and PERIOD.fullmatch(str(c.values[0])) for c, _ in all_conditions(filter))
 
 
 def compare(nodes, documents, call, seen, what, sort=""):
@@ -110,6 +114,8 @@ def test_http(nodes, measured):
         else:
             query += "&limit=1" if kind == "claim" else "&limit=all"
             call = request("DELETE", query) if kind == "delete" else request("PATCH", query, r.choice(PATCHES))
+            if kind == "claim" and takes_a_period(filter):
+                continue  # the last release passed over a time within it, and was refused once no other match was left
             changed = compare(nodes, documents, call, seen, what)
             wanted = {str(document["id"]) for document in documents if changed is not None and matches(filter, document)}
             assert changed is None or (changed == wanted if kind == "delete" else changed <= wanted), what

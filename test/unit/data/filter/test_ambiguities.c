@@ -69,6 +69,8 @@ static const struct {
     {"{'$not':{'p':{'any':{'q':1}}}}", "{}", HOLDS, AMBIGUITY_MISSING},
     {"{'$not':{'p':{'any':{'q':1}}}}", "{'p':[{}]}", HOLDS, AMBIGUITY_MISSING},
     {"{'$not':{'p':{'any':{'q':{'eq':1,'exists':true}}}}}", "{'p':[{}]}", HOLDS, HOLDS},
+    {"{'$not':{'p':{'any':{'gt':1}}}}", "{'p':[0]}", HOLDS, HOLDS},
+    {"{'p':{'any':{'$not':{'eq':1}}}}", "{'p':[0]}", HOLDS, HOLDS},
     {"p:neField=q", "{'q':1}", HOLDS, AMBIGUITY_MISSING},
     {"p:neField=q", "{'p':1}", HOLDS, AMBIGUITY_OTHER_MISSING},
     {"p:neField=q&p:isNull=true", "{}", HOLDS, AMBIGUITY_OTHER_MISSING},
