@@ -13,7 +13,7 @@ from .buckets import Buckets as Buckets, Periods as Periods  # noqa: F401
 from .client import AsyncCoracle, Coracle
 from .collection import AsyncCollection, Collection
 from .errors import Conflict, CoracleError, Document as Document, Unavailable, Violation as Violation  # noqa: F401
-from .filters import Filter as Filter  # noqa: F401
+from .filters import trusted_filter
 from .jobs import AsyncJob, AsyncQueue, Job, Queue
 from .joins import Compute as Compute, Join as Join  # noqa: F401
 from .keywords import Serial as Serial, removed_fields as removed_fields, renamed_from as renamed_from  # noqa: F401
@@ -22,6 +22,12 @@ from .live import Window as Window  # noqa: F401
 from .lock import AsyncLock, Lock
 from .messages import Reply
 from .model_schemas import Schema as Schema, json_schema as json_schema  # noqa: F401
+from .operators import Filter as Filter, Operators as Operators  # noqa: F401
+from .operators import (
+    contains, contains_any, ends_with, eq, eq_caseless, eq_field, exists, gt, gt_field, gte, gte_field, in_caseless,
+    is_in, is_not_null, is_null, lt, lt_field, lte, lte_field, ne, ne_field, not_contains, not_in, prefix, some,
+    starts_with,
+)
 from .patches import JsonPatch as JsonPatch, Patch as Patch, exclude, include, increment  # noqa: F401
 from .patches import json_patch as json_patch, set_to as set_to  # noqa: F401
 from .queries import Collation as Collation, Expand as Expand, Page, Row as Row, T as T  # noqa: F401
@@ -40,4 +46,7 @@ __all__ = [
     "AsyncCollection", "AsyncCoracle", "AsyncJob", "AsyncLock", "AsyncQueue", "AsyncTransaction", "Changes",
     "Collection", "Conflict", "Coracle", "CoracleError", "Job", "Lock", "Page", "Periods", "Queue", "Reply",
     "Serial", "Transaction", "Unavailable", "exclude", "include", "increment", "json_patch", "set_to",
+    "contains", "contains_any", "ends_with", "eq", "eq_caseless", "eq_field", "exists", "gt", "gt_field", "gte",
+    "gte_field", "in_caseless", "is_in", "is_not_null", "is_null", "lt", "lt_field", "lte", "lte_field", "ne",
+    "ne_field", "not_contains", "not_in", "prefix", "some", "starts_with", "trusted_filter",
 ]

@@ -20,7 +20,6 @@ from .calls import _call, _checks_options
 from .clock import _backoff_seconds
 from .errors import (
     _NOT_RUN, CoracleError, _error_of_problem, _is_final, _is_from_signal, _is_peer_failure, _NotSent, _unavailable,
-    _warn_of_header,
 )
 from .leaders import _LeaderSearch
 from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response, _tls_with_authority
@@ -34,8 +33,6 @@ _REDIRECTS = (301, 302, 303, 307, 308)
 _GREETING_SECONDS = 1  # A node that was never asked gets this long to show that it is alive.
 _PREDECESSOR = re.compile(r"\n(?i:coracle-predecessor): *([0-9a-f]{32})\b")
 _PREDECESSORS_MAX = 8
-_WARNING = re.compile(r"\n(?i:coracle-warning):([^\r]*)")
-_has_rare_header = re.compile(r"\n(?i:coracle-(?:predecessor|warning)):").search
 # A new stamp is no failure, so a call is repeated at once for it, even without retries. This limits how often.
 _NEW_STAMPS_MAX = 3
 
@@ -234,11 +231,8 @@ class _Cluster:
     def _read(self, request: _Request, response: _Response) -> Reply:
         """Returns a successful response, and raises any other."""
         status, head, data = response
-        if _has_rare_header(head):
-            if (predecessor := _PREDECESSOR.search(head)) and predecessor[1] not in self._predecessors:
-                self._predecessors = [predecessor[1], *self._predecessors][:_PREDECESSORS_MAX]
-            if warning := _WARNING.search(head):
-                _warn_of_header(warning[1])
+        if (predecessor := _PREDECESSOR.search(head)) and predecessor[1] not in self._predecessors:
+            self._predecessors = [predecessor[1], *self._predecessors][:_PREDECESSORS_MAX]
         if status < 300:
             if request.is_ndjson:
                 whole_lines = data[:max(data.rfind(b"\n"), 0)]

@@ -23,7 +23,6 @@ from .errors import (
     Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _pass_on_warning, _unavailable,
 )
 from .field_rules import _FieldRules
-from .filters import Filter
 from .ids import _get_by_ids
 from .imports import _import
 from .joins import Compute, Join, _masked_error
@@ -38,6 +37,7 @@ from .model_schemas import Schema
 from .model_writes import _GivenDocument, _StoredDocument
 from .models import _is_model
 from .names import _listed_paths, _require_query_names
+from .operators import Filter
 from .patches import Patch, _EncodedPatch, _pointer
 from .queries import (
     Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _first_query,
@@ -406,7 +406,7 @@ class _Collection(_Named[T]):
         join: Join | None = None, compute: Compute | None = None,
     ) -> builtins.list[Document]:
         """Returns the count, and the sums, extremes and averages of the matching documents, for each value of `by`.
-        `having` is a filter on the groups, such as {"sum.total": {"gt": 100}}."""
+        `having` is a filter on the groups, such as {"sum.total": gt(100)}."""
         query = _groups_query(
             self._db, self, filter, sort, collation, limit, offset, q, search,
             by=by, buckets=buckets, having=having, join=join, compute=compute, sum=sum, min=min, max=max, avg=avg,

@@ -10,6 +10,7 @@ from .cluster import _Cluster
 from .errors import Document
 from .fields_since import _FieldsSince
 from .filters import _encode_filter
+from .operators import is_in
 from .queries import _Query
 from .runtime import _running_loop
 from .values import _stringify
@@ -52,7 +53,7 @@ class _Question:
 async def _find_no_match(db: _Cluster, query: _Query, fields_since: _FieldsSince, ids: Sequence[str]) -> int | None:
     """Returns a revision at which none of the documents matches. Returns None if one matches, or if the node does not
     tell. The list then fetches its changes, and so learns whether an error concerns it."""
-    selection = query.selection.narrowed(_encode_filter({"id": {"in": list(ids)}}))
+    selection = query.selection.narrowed(_encode_filter({"id": is_in(list(ids))}))
     words = {name: query.parameters.get(name) for name in ("q", "search")}
     read = _Query(query.collection, selection, {**words, "limit": 0}).as_read()
     question: _Question = db._questions.get(_running_loop()) or _Question(db, fields_since)

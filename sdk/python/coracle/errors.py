@@ -10,8 +10,6 @@ Document = dict[str, Any]
 
 _log = logging.getLogger("coracle")
 _given_warnings: set[object] = set()
-_node_warnings: set[str] = set()
-_NODE_WARNINGS_MAX = 100  # They have names, which may come from a user's input.
 
 
 class Violation(TypedDict):
@@ -137,19 +135,6 @@ def _warn_once(message: str, *values: object, key: object = None) -> None:
     if (message, key) not in _given_warnings:
         _given_warnings.add((message, key))
         _log.warning(message, *values)
-
-
-def _warn_of_header(header: str) -> None:
-    """Logs each of a node's warnings once. `header` is the value of Coracle-Warning."""
-    for warning in map(str.strip, header.split(",")):
-        if warning in _node_warnings or len(_node_warnings) >= _NODE_WARNINGS_MAX:
-            continue
-        _node_warnings.add(warning)
-        try:
-            _log.warning("%s", warning)
-        except Exception as error:  # A program's handler may raise, but the response may be that of a commit.
-            if _is_from_signal(error):
-                raise
 
 
 def _pass_on_warning(collection: str, declaration: Document | None) -> None:

@@ -1,8 +1,8 @@
 """Turns a filter into the two forms that nodes take: conditions in a URL, and JSON.
 
 A filter means the same in both. In a URL, a number or a boolean also equals its text, so the JSON names that text too.
-Conditions go into the URL where they can, since that form is shorter. But a URL has no types, so None and the number of
-a range are sent only in JSON. No mistake may drop or change a condition, since that could widen a delete."""
+Conditions go into the URL where they can, since that form is shorter. But a URL has no types, so the number of a
+range is sent only in JSON. No mistake may drop or change a condition, since that could widen a delete."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from enum import Enum
 from typing import Any, Literal, NamedTuple
 
 from .arguments import _collection_name, _escaped, _wrong
+from .calls import _checks_options
 from .errors import Document
 from .microseconds import _for_related
 from .names import _listed_paths, _require_filter_names, _require_query_names
-from .values import _encode_other, _is_uuid, _stringify, _TimeFormat
+from .operators import Filter, Operators, _function_name, exists
+from .values import _encode_other, _is_uuid, _kind_of, _stringify, _TimeFormat
 
-Filter = Mapping[str, Any]
-
-# An "alternative" stands directly in the outermost $or, and an "element" anywhere in an `any`.
+# An "alternative" stands directly in the outermost $or, and an "element" anywhere in some().
 _Place = Literal["top", "alternative", "nested", "element"]
 
 _LIST_VALUES_MAX = 10_000
@@ -48,7 +48,7 @@ class _Selection(NamedTuple):
 
     def with_field(self, field: str) -> _Selection:
         """Selects only those of the documents that have the field."""
-        return self.narrowed(_encode_filter({field: {"exists": True}}))
+        return self.narrowed(_encode_filter({field: exists()}))
 
     def narrowed(self, other: _Selection) -> _Selection:
         """Selects only those of the documents that the other selection has too."""
@@ -76,9 +76,12 @@ def _join(parts: Sequence[_Part]) -> Document:
     return joined if len(joined) == len(parts) else {"$and": [{part.key: part.value} for part in parts]}
 
 
-def _parts(conditions: object, place: _Place, time_format: _TimeFormat) -> list[_Part]:
+def _parts(conditions: Any, place: _Place, time_format: _TimeFormat) -> list[_Part]:
     if not isinstance(conditions, (dict, Mapping)):
-        raise _wrong("The filter", conditions, 'a dict, such as {"status": "open"}')
+        if place == "element" and _kind_of(conditions) == "operators":
+            return [_condition(None, name, operand, place, time_format) for name, operand in conditions._conditions]
+        example = '{"sku": "oar"}, or an operator such as eq(5)' if place == "element" else '{"status": "open"}'
+        raise _wrong("The filter", conditions, f"a dict, such as {example}")
     parts = []
     for key, value in conditions.items():
         if not isinstance(key, str):
@@ -86,28 +89,46 @@ def _parts(conditions: object, place: _Place, time_format: _TimeFormat) -> list[
         key = str.__str__(key)
         if key in _JUNCTIONS:
             parts.append(_junction(key, value, place, time_format))
+        elif type(value) in (str, int):  # These are the most common, and the tests below are slower.
+            parts.append(_condition(key, "eq", value, place, time_format))
+        elif _kind_of(value) == "operators":
+            parts += _chain_parts(key, value, place, time_format)
         elif _is_has(key, value):
             if place == "element":
-                raise TypeError('$has does not work within "any". Give its "by" a path such as "lines.*.item_id".')
+                raise TypeError('$has does not work within some(). Give its "by" a path such as "lines.*.item_id".')
             parts.append(_Part(key, _encode_relation("$has", value, ("one", "many"), time_format)[1]))
-        elif isinstance(value, Mapping):
-            if not value:
-                raise TypeError(f'The filter on "{key}" has no operator.')
-            own = [_condition(key, operator, operand, place, time_format) for operator, operand in value.items()]
-            # A range of numbers is one part, since two parts on one field need an $and.
-            if len(own) > 1 and all(name in _ORDER_OPERATORS and not part.url for name, part in zip(value, own)):
-                own = [_Part(key, {name: bound for part in own for name, bound in part.value.items()})]
-            parts += own
-        elif place == "element" and key in _OPERATORS:
-            parts.append(_condition(None, key, value, place, time_format))
-        elif isinstance(value, _LISTS):
-            raise TypeError(f'The filter on "{key}" is a {type(value).__name__}. Write {{"in": ...}} or {{"eq": ...}}.')
-        elif value is None:
-            # This matches as isNull does. But only in this form can a node refuse a change by an unset variable.
-            parts.append(_Part(key, None))
+        elif isinstance(value, (Mapping, *_LISTS)):
+            raise _container_error(key, value, time_format)
         else:
             parts.append(_condition(key, "eq", value, place, time_format))
     return parts
+
+
+def _chain_parts(field: str, chain: Operators, place: _Place, time_format: _TimeFormat) -> list[_Part]:
+    parts = [_condition(field, operator, operand, place, time_format) for operator, operand in chain._conditions]
+
+    # A range of numbers is one part, since two parts on one field need an $and. A repeated operator does need that.
+    if len(parts) > 1 and not any(part.url for part in parts):
+        if len({operator for operator, _ in chain._conditions if operator in _ORDER_OPERATORS}) == len(parts):
+            return [_Part(field, {operator: bound for part in parts for operator, bound in part.value.items()})]
+    return parts
+
+
+def _container_error(field: str, value: Any, time_format: _TimeFormat) -> TypeError:
+    """A dict or a list may come from a user, so the program must say what it means."""
+    problem = f'The filter on "{field}" is a {type(value).__name__}'
+    if not isinstance(value, Mapping):
+        return TypeError(f"{problem}. Write is_in(values) for any of its values, or eq(values) for the whole array.")
+    if not value or not _OPERATORS.issuperset(value):
+        return TypeError(
+            f'{problem}. Write eq(value) to compare the whole value, a path such as "{field}.name" for a field in it, '
+            "or an operator such as lt(5)."
+        )
+    chain = _saved_chain(field, value)
+    _chain_parts(field, chain, "nested", time_format)  # This raises if the call that the error shows would fail too.
+    return TypeError(
+        f"{problem}, but only functions are operators. Write {chain!r:.500}, or eq(value) to compare the whole value."
+    )
 
 
 def _is_has(key: str, value: object) -> bool:
@@ -156,7 +177,7 @@ def _refuse_ne_with_list(encoded: Document) -> None:
             _refuse_ne_with_list(inner)
         if key not in _JUNCTIONS and isinstance(value, dict):
             if isinstance(value.get("ne"), list):
-                raise TypeError(f'The filter on "{key}" has a list for ne, which takes one value. Use notIn.')
+                raise TypeError(f'The filter on "{key}" has a list for ne(), which takes one value. Use not_in().')
             _refuse_ne_with_list(value.get("any", {}))
 
 
@@ -167,7 +188,7 @@ def _key_of_field(name: str) -> str:
 
 def _junction(key: str, value: object, place: _Place, time_format: _TimeFormat) -> _Part:
     inner: _Place = place if place == "element" else "alternative" if (key, place) == ("$or", "top") else "nested"
-    if key == "$not" and isinstance(value, Mapping):
+    if key == "$not" and (isinstance(value, Mapping) or (place, _kind_of(value)) == ("element", "operators")):
         return _Part(key, _join(_parts(value, inner, time_format)))
     if key == "$not" or not isinstance(value, Iterable) or isinstance(value, (str, Mapping)):
         takes = "a filter" if key == "$not" else "a list of filters"
@@ -179,32 +200,34 @@ def _junction(key: str, value: object, place: _Place, time_format: _TimeFormat) 
     return _Part(key, joined, [each for [part] in filters for each in part.url] or ["id:exists=false"])
 
 
-def _condition(field: str | None, operator: object, operand: Any, place: _Place, time_format: _TimeFormat) -> _Part:
+def _condition(field: str | None, operator: str, operand: Any, place: _Place, time_format: _TimeFormat) -> _Part:
     """Without a field, the operator tests an element itself."""
-    name = "any" if field is None else field
-    if not isinstance(operator, str) or not (operator.isascii() and operator.isalpha()):
-        raise _wrong(f'An operator in the filter on "{name}"', operator, 'a name such as "eq" or "lt"')
-    operator = str.__str__(operator)
+    name = "some()" if field is None else field
+    is_whole = operator in ("eq", "ne") and isinstance(operand, (list, tuple, Mapping))
+    # A node would take the operator's name for a field of the element, and the dict for that field's operators.
+    if field is None and (operator == "any" or (is_whole and isinstance(operand, Mapping))):
+        call = f"{_function_name(operator)}(...)"
+        raise TypeError(f'some() cannot have this {call} for the element itself. Use a path: {{"lines.*": {call}}}.')
     if operator == "any":
         return _Part(*_entry(field, operator, _join(_parts(operand, "element", time_format))))
     if operator in _FIELD_OPERATORS:
         if not isinstance(operand, str):
-            raise _wrong(f'The value of {operator} in the filter on "{name}"', operand, "the name of another field")
+            raise _wrong_operand(name, operator, operand, "the name of another field")
         return _Part(*_entry(field, operator, str.__str__(operand)))
-    if operator in ("eq", "ne") and isinstance(operand, (list, tuple, Mapping)):
+    if is_whole:
         # This is a copy, since the caller may change the value between two pages.
         return _Part(*_entry(field, operator, json.loads(_stringify(operand, time_format), parse_float=Decimal)))
-    is_list = operator in _LIST_OPERATORS and isinstance(operand, _LISTS)
+
+    is_list = operator in _LIST_OPERATORS
+    if is_list and not isinstance(operand, _LISTS):  # As a list of one value, "ada,bob" would exclude nothing.
+        raise _wrong_operand(name, operator, operand, "a list")
     values = [_scalar(name, operator, value, time_format) for value in (operand if is_list else [operand])]
-    # A node would see a list of one value, which excludes nothing if that is None or a text such as "ada,bob".
-    if not is_list and operator in _LIST_OPERATORS:
-        raise TypeError(f'The filter on "{name}" has a single value in place of the list for {operator}. Pass a list.')
     texts = [_stringify(value) for value in values]
     if operator in _ORDER_OPERATORS and not isinstance(values[0], str):
         return _Part(*_entry(field, operator, values[0]))
-    spellings = [text for value, text in zip(values, texts) if value is not None and not isinstance(value, str)]
+    spellings = [text for value, text in zip(values, texts) if not isinstance(value, str)]
     entry = _widened_entry(field, operator, values, spellings, is_list)
-    if place in ("nested", "element") or "null" in texts:
+    if place in ("nested", "element"):
         return _Part(*entry)
     return _Part(*entry, _in_url(name, operator, texts, ":or" if place == "alternative" else ""))
 
@@ -249,17 +272,78 @@ def _scalar(field: str, operator: str, operand: object, time_format: _TimeFormat
     """Returns a date or a UUID as text, and any other valid operand as it is."""
     if type(operand) in (str, int) and operator not in _BOOLEAN_OPERATORS:
         return operand
-    value, takes = operand.value if isinstance(operand, Enum) else operand, ""
-    if value is not None and not isinstance(value, (str, int, float, Decimal, date)) and not _is_uuid(value):
-        takes = "a string, a number, a boolean, a date or None"
-    elif (value is None or isinstance(value, bool)) and operator in _ORDER_OPERATORS + _TEXT_OPERATORS:
-        takes = "a string, a number or a date"  # A node would compare with the text "null" or "false".
-    elif operator in _SEARCH_OPERATORS and value is None:
-        takes = f'a string, a number or a boolean. {{"{field}.*": {{"eq": None}}}} finds None in an array'
-    elif operator in _BOOLEAN_OPERATORS and not isinstance(value, bool):
-        takes = "True or False"
-    if takes:
-        raise _wrong(f'The value of {operator} in the filter on "{field}"', value, takes)
-    if value is None or isinstance(value, (str, int, float, Decimal)):
+    value = operand.value if isinstance(operand, Enum) else operand
+    if operator in _BOOLEAN_OPERATORS and not isinstance(value, bool):
+        raise _wrong_operand(field, operator, value, "True or False")
+    if isinstance(value, bool) and operator in _ORDER_OPERATORS + _TEXT_OPERATORS:
+        # A node would compare with the text "false".
+        raise _wrong_operand(field, operator, value, "a string, a number or a date")
+    if isinstance(value, (str, int, float, Decimal)):
         return value
+    if not isinstance(value, date) and not _is_uuid(value):
+        raise _wrong_operand(field, operator, value, "a string, a number, a boolean or a date")
     return _encode_other(time_format, value)
+
+
+def _wrong_operand(field: str, operator: str, operand: object, takes: str) -> TypeError:
+    if operand is not None:
+        return _wrong(f'The value of {_function_name(operator)}() in the filter on "{field}"', operand, takes)
+    forms = "is_null() for null or a missing field, exists().is_null() for a stored null alone, or is_not_null()"
+    if operator in _SEARCH_OPERATORS or "*" in field:
+        forms += ". For null in an array, give the array some(is_null())"
+    if operator in ("in", "notIn"):
+        forms += ". Beside a list, write is_not_null().not_in(values), or an $or of is_null() and is_in(values)"
+    return TypeError(f'The filter on "{field}" has None, which is no value. Is a variable unset? Write {forms}.')
+
+
+# ---- Saved filters
+
+
+@_checks_options
+def trusted_filter(filter: Mapping[str, Any]) -> Filter:
+    """Turns a saved filter in JSON, such as {"price": {"lt": 5}}, into one with functions. Each dict in it becomes
+    operators, so put no value from a user into it."""
+    if not isinstance(filter, Mapping):
+        raise _wrong("The argument of trusted_filter()", filter, 'a dict, such as {"status": "open"}')
+    converted: Filter = _saved_filter(filter, False)
+    return converted
+
+
+def _saved_filter(saved: Any, is_element: bool) -> Any:
+    """It leaves mistakes to the encoder."""
+    if not isinstance(saved, Mapping):
+        return saved
+    converted: Document = {}
+    on_element: Document = {}
+    for key, value in saved.items():
+        if key in _JUNCTIONS and isinstance(value, Iterable) and not isinstance(value, (str, Mapping)):
+            converted[key] = [_saved_filter(each, is_element) for each in value]
+        elif key in _JUNCTIONS:
+            converted[key] = _saved_filter(value, is_element)
+        elif _is_has(key, value):
+            converted[key] = {**value, "filter": _saved_filter(value["filter"], False)} if "filter" in value else value
+        elif isinstance(value, Mapping):
+            converted[key] = _saved_chain(key, value)
+        elif is_element and key in _OPERATORS and _kind_of(value) != "operators":
+            on_element[key] = value
+        else:
+            converted[key] = value
+    if not on_element:
+        return converted
+    chain = _saved_chain("any", on_element)
+    return {"$and": [chain, converted]} if converted else chain
+
+
+def _saved_chain(field: str, saved: Any) -> Operators:
+    """An unknown operator passes, since the node's error suggests the right one."""
+    if not isinstance(saved, Mapping) or not saved:
+        raise TypeError(f'The filter on "{field}" has no operator.')
+    conditions: list[tuple[str, Any]] = []
+    for name, operand in saved.items():
+        if name == "$and" and isinstance(operand, list) and operand:  # JavaScript saves a repeated operator so.
+            conditions += [condition for each in operand for condition in _saved_chain(field, each)._conditions]
+        elif isinstance(name, str) and name.isascii() and name.isalpha():
+            conditions.append((str.__str__(name), _saved_filter(operand, True) if name == "any" else operand))
+        else:
+            raise _wrong(f'An operator in the filter on "{field}"', name, 'a name such as "eq" or "lt"')
+    return Operators(tuple(conditions))

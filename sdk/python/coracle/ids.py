@@ -9,6 +9,7 @@ from typing import Any
 from .arguments import _name, _wrong
 from .cluster import _Cluster
 from .errors import Document
+from .operators import is_in
 from .queries import Page, _load, _matches, _Query
 
 _IDS_PER_LIST = 1000  # so that the longest ids fit into one filter
@@ -25,7 +26,7 @@ async def _get_by_ids(
     values = list(dict.fromkeys(ids))
     found: Document = {}
     for start in range(0, len(values), _IDS_PER_LIST):
-        filter = {"id": {"in": values[start:start + _IDS_PER_LIST]}}
+        filter = {"id": is_in(values[start:start + _IDS_PER_LIST])}
         page = await read(_matches(db, collection, filter, None, None, count=False))
         found.update({str(document["id"]): _load(collection, document) for document in page.documents})
     return [found.get(id) for id in ids]

@@ -19,6 +19,7 @@ from .clock import _now_ms
 from .cluster import _Cluster
 from .collection import AsyncCollection, Collection
 from .errors import _MISMATCH, CoracleError, Document, Unavailable, _ignoring, _is_outage, _log
+from .operators import Filter, exists
 from .patches import JsonPatch
 from .runtime import _E
 from .transaction import _Transaction
@@ -136,7 +137,7 @@ class _Queue(Generic[_J]):
     @_call
     async def retry_all(self) -> int:
         """Retries all failed jobs, and returns their number."""
-        failed = {"state": "failed", "due": {"exists": True}, "tries": {"exists": True}}
+        failed: Filter = {"state": "failed", "due": exists(), "tries": exists()}
         return await self._jobs.patch_all(failed, _retry_patch())
 
     @_call

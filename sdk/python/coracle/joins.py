@@ -18,10 +18,11 @@ from .loading import _load_document
 from .microseconds import _for_related
 from .models import _is_model
 from .names import _listed_paths, _require_query_names, _sort_paths, _Steps, _steps
+from .operators import Operators
 from .projections import _Projection, _projection, _without_unread
 from .relationships import _load_with_relationships, _relationship_parts, _without_links
 from .sqlmodels import _is_sql_table
-from .values import _encode_other, _stringify, _TimeFormat
+from .values import _encode_other, _kind_of, _stringify, _TimeFormat
 
 _Relationships = Union[list[str], tuple[str, ...]]
 Join = Union[Mapping[str, Mapping[str, Any]], _Relationships]
@@ -134,7 +135,7 @@ class _Joining(_AddedFields):
         if self.model is None:
             return document
         if self._is_sql_table:
-            instance = _load_with_relationships(self.model, document, self.parts, fields)
+            instance = _load_with_relationships(self.model, document, self.parts, self._projection_for(fields))
         else:
             instance = _load_document(self.model, document)
         return _without_unread(instance, self._projection_for(fields), document, True)
@@ -199,8 +200,10 @@ def _locate(collection: object, join: Any, path: _Steps) -> tuple[object, _Steps
     return _locate(part[kind], part.get("join"), path[1:]) if kind in _DOCUMENT_KINDS else (None, path)
 
 
-def _with_texts(value: object, time_format: _TimeFormat) -> object:
+def _with_texts(value: Any, time_format: _TimeFormat) -> object:
     """Returns a condition with each time as text."""
+    if _kind_of(value) == "operators":
+        return Operators(tuple((name, _with_texts(operand, time_format)) for name, operand in value._conditions))
     if isinstance(value, Mapping):
         return {key: _with_texts(inner, time_format) for key, inner in value.items()}
     if isinstance(value, (list, tuple, set, frozenset)):

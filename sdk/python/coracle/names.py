@@ -52,12 +52,8 @@ def _conditions_in(encoded: Any, parents: _Steps = ()) -> Iterator[tuple[_Steps,
         if key in ("$and", "$or", "$not"):
             for inner in value if isinstance(value, list) else [value]:
                 yield from _conditions_in(inner, parents)
-        elif not isinstance(value, dict) or (parents and key in ("eq", "ne")):
-            # Within `any`, an operator tests the element itself.
-            is_field = value is None and not (parents and key in ("eq", "ne"))
-            yield ((*parents, *_steps(key)), ()) if is_field else (parents, [key])
-        elif key == "any" and parents:
-            yield from _conditions_in(value, (*parents, "*"))
+        elif not isinstance(value, dict):  # Within `any`, an operator tests the element itself.
+            yield parents, [key]
         else:
             yield (*parents, *_steps(key)), value
             for operator, other in value.items():

@@ -87,9 +87,16 @@ _READ_WHOLE = _shared_projection(frozenset([()]), (), False)
 _NOT_READ = _shared_projection(frozenset(), (), False)
 
 
-def _projection(fields: str | None, parts: Document) -> _Projection:
-    joined = tuple((name, _projection(part.get("fields"), part.get("join", {}))) for name, part in parts.items())
-    return _shared_projection(frozenset(_listed_paths(fields) if fields else [()]), joined, True)
+def _projection(fields: str | None, parts: Document, outer_paths: frozenset[_Path] = frozenset()) -> _Projection:
+    """A join without its own `fields` gets `outer_paths`: the names that the outer `fields` has within it."""
+    paths = frozenset(_listed_paths(fields)) if fields else outer_paths or frozenset([()])
+    joined = []
+    for name, part in parts.items():
+        within = [path[1:] for path in paths if path[:1] == (name,) and () not in paths]
+        if "many" in part or "*" in part.get("by", ""):  # "cards.*.title" means "cards.title".
+            within = [path[1:] if path[:1] == ("*",) else path for path in within]
+        joined.append((name, _projection(part.get("fields"), part.get("join", {}), frozenset(within))))
+    return _shared_projection(paths, tuple(joined), True)
 
 
 class _PlannedField(NamedTuple):

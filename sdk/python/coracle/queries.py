@@ -313,7 +313,7 @@ def _path_of_group_column(name: str) -> _Steps:
 
 def _encode_having(db: _Cluster, having: object, added: _AddedFields | None, period_field: str | None) -> Document:
     if not isinstance(having, Mapping):
-        raise _wrong("having", having, 'a filter on the columns of the groups, such as {"count": {"gt": 1}}')
+        raise _wrong("having", having, 'a filter on the columns of the groups, such as {"count": gt(1)}')
     conditions = added.with_times_as_text(having, _path_of_group_column) if added else having
     encoded = _encode_filter(conditions, db._time_format).whole
 

@@ -10,11 +10,11 @@ from .buckets import Buckets
 from .calls import _R, _check_all_options, _option_names, _unknown_option
 from .cluster import _Cluster
 from .errors import CoracleError, Document
-from .filters import Filter
 from .joins import Compute, Join, _Relationships
 from .lists import _Pages
 from .matches import _PAGE_MAX, _send_reads
 from .microseconds import _exact_times, _knowing_digits
+from .operators import Filter
 from .queries import (
     Collation, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _encode_expand, _first_query,
     _groups_query, _joining_of, _list_query, _load, _load_row, _model_of, _Named, _Query, _ranked, _Source,

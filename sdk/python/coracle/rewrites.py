@@ -17,6 +17,7 @@ from .errors import CoracleError, Document, Unavailable, _error_of_problem, _is_
 from .filters import _encode_filter
 from .ids import _IDS_PER_LIST
 from .lists import _Pages
+from .operators import is_in
 from .queries import _Query
 from .values import _Encoded, _stringify
 
@@ -47,7 +48,7 @@ class _Rewriter:
         rows, distinct = {}, list(dict.fromkeys(ids))
         words = {name: self._query.parameters.get(name) for name in ("q", "search")}
         for start in range(0, len(distinct), _IDS_PER_LIST):
-            of_ids = _encode_filter({"id": {"in": distinct[start:start + _IDS_PER_LIST]}})
+            of_ids = _encode_filter({"id": is_in(distinct[start:start + _IDS_PER_LIST])})
             selection = self._query.selection.narrowed(of_ids)
             query = _Query(self._query.collection, selection, {**words, "with": "revision", "count": False})
             rows.update({str(row["document"]["id"]): row for row in (await _Pages(self._db, query).all()).documents})

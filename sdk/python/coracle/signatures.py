@@ -9,9 +9,9 @@ from typing import Any, Literal, Protocol, TypeVar, overload
 from .arguments import Fields, Id
 from .calls import _R
 from .errors import Document
-from .filters import Filter
 from .joins import Compute, Join, _Relationships
 from .models import _Storable
+from .operators import Filter
 from .patches import Patch
 from .queries import Collation, Expand, Row, T, Words, _Named, _Source
 from .reads import Read, View

@@ -51,7 +51,7 @@ def _read_without(read: Document, *names: str) -> Document:
 
 def _require_few_reads(count: int) -> None:
     if count > _READS_MAX:
-        advice = 'One list, such as of {"id": {"in": ids}}, reads many documents at a time.'
+        advice = 'One query, such as {"id": is_in(ids)}, reads many documents at a time.'
         raise TypeError(f"A transaction may make {_READS_MAX} different reads. {advice}")
 
 

@@ -25,7 +25,7 @@ from .commit import _operation, _send_commit
 from .decimals import _TableBody
 from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
 from .field_rules import _FieldRules, _rules_of
-from .filters import Filter
+from .filters import trusted_filter
 from .ids import _get_by_ids
 from .import_keys import _names_of_key
 from .joins import Compute, Join, _joined_collections, _Joining
@@ -36,6 +36,7 @@ from .microseconds import _CutTimes, _exact_times, _exact_times_in_write, _requi
 from .model_patches import _checked_patch, _CollectionPatch, _encode_patch, _table_additions
 from .model_writes import _given_row, _GivenDocument
 from .models import _Storable
+from .operators import Filter
 from .partial import _PartialElements
 from .patch_values import _decimals_in
 from .patches import Patch, _EncodedPatch, _pointer
@@ -547,7 +548,8 @@ class _Transaction:
         self._partial_elements.note_patch(_document_path(_collection_name(collection), id), changes)
         if patch.dotted:
             self._writes.dotted[len(self._operations) - 1] = patch.dotted
-            self._unchecked.append((_collection_name(collection), id, patch, options.get("filter", _NO_WHERE)))
+            where = trusted_filter(options["filter"]) if "filter" in options else _NO_WHERE  # It is in JSON by now.
+            self._unchecked.append((_collection_name(collection), id, patch, where))
 
     def _note_table_form(self, collection: _Source, changes: Patch) -> None:
         """patch() cannot wait to learn whether the collection's schema needs Decimals as text."""

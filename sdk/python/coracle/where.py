@@ -7,7 +7,8 @@ from typing import Any
 from .arguments import Id, _name, _query
 from .cluster import _Cluster
 from .errors import Document
-from .filters import Filter, _encode_filter, _Selection
+from .filters import _encode_filter, _Selection
+from .operators import Filter
 
 
 class _NoWhere(dict[str, Any]):

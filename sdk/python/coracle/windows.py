@@ -11,6 +11,7 @@ import json
 import re
 import unicodedata
 from collections.abc import Callable, Sequence
+from datetime import datetime, timedelta
 from functools import cmp_to_key
 from typing import Any
 
@@ -25,6 +26,15 @@ from .queries import _Query
 
 _SPARE_ROWS = 16  # These are for documents that leave the window while it is read.
 _find_sort_keys = re.compile(r'(-?)("(?:[^"\\]|\\.)*"|[^,]+)').findall
+
+# An ISO time with a zone, as a node reads it in filter/iso_time.c.
+_ZONED_BYTES_MAX = 100
+_match_zoned_time = re.compile(
+    rb"(?P<year>\d{4})-(?P<month>\d\d)-(?P<day>\d\d)[Tt ](?P<hour>\d\d):(?P<minute>\d\d)"
+    rb"(:(?P<second>\d\d)(\.(?P<fraction>\d+))?)?"
+    rb"( UTC|([Zz]| ?(?P<sign>[-+])(?P<hours>[01]\d|2[0-3])(:?(?P<minutes>[0-5]\d))?)(\[.*\])?)",
+    re.DOTALL,
+).fullmatch
 
 
 async def _read_window(db: _Cluster, query: _Query, fields_since: _FieldsSince) -> list[Document]:
@@ -158,4 +168,27 @@ def _sort_value(value: Any, steps: _Steps, is_caseless: bool) -> tuple[int, Any]
         return (3, 0) if isinstance(value, (list, dict)) else (1, value)
     if is_caseless:
         value = re.sub("[\u0300-\u036f]", "", unicodedata.normalize("NFD", value)).lower()
-    return 2, value.encode(errors="replace")
+    text = value.encode(errors="replace")
+    return 2, (_in_utc(text), text)  # Two spellings of one instant compare by their bytes.
+
+
+def _in_utc(text: bytes) -> bytes:
+    """Returns a time with a zone in the form 2026-03-01T09:30:00.000000000Z, and any other text as it is."""
+    found = _match_zoned_time(text) if len(text) <= _ZONED_BYTES_MAX else None
+    if not found:
+        return text
+    year, month, day, hour, minute, second, hours, minutes = (
+        int(found[name] or 0) for name in ("year", "month", "day", "hour", "minute", "second", "hours", "minutes")
+    )
+
+    # datetime lacks the year 0, but the calendar repeats every 400 years.
+    shift = year - year % 400 - 2000
+    try:
+        local = datetime(year - shift, month, day, hour, minute, second)
+    except ValueError:
+        return text
+    utc = local - timedelta(hours=hours, minutes=minutes) * (-1 if found["sign"] == b"-" else 1)
+    if not 0 <= utc.year + shift <= 9999:
+        return text
+    nanoseconds = (found["fraction"] or b"").ljust(9, b"0")[:9]
+    return f"{utc.year + shift:04}-{utc:%m-%dT%H:%M:%S}.{nanoseconds.decode()}Z".encode()

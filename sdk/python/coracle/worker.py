@@ -21,13 +21,15 @@ from .filters import _encode_filter
 from .lease import _RENEW_AFTER, _Lease
 from .lists import _Pages
 from .lock import _Lock
+from .operators import exists, lte, prefix
 from .patches import _EncodedPatch, increment
 from .queries import _Query
 from .watch import _Watch
 
 _UNFINISHED = "Its worker did not finish it."
-# Without `exists`, a node would refuse to claim a job to which a program has given an error that is no string.
-_NO_SUSPECT = {"$or": [{"error": {"exists": False}}, {"error": {"ne": _UNFINISHED}}]}
+# A program may give a job any value as its error. With ne(), or without exists(False), a node would find some of these
+# ambiguous, and refuse every claim while that job is the first.
+_NO_SUSPECT = {"$or": [{"error": exists(False)}, {"$not": {"error": prefix(_UNFINISHED)}}]}
 _READY = _encode_filter({"state": "ready"}).conditions
 _SKIP_SECONDS = 5
 _NOW_MARK = 987_654_321_987_654_321_987_654_321  # No job is due then.
@@ -44,8 +46,8 @@ def _concerns_one_job(error: CoracleError) -> bool:
 
 def _claimable(now_ms: int, due_after: float | None) -> Document:
     """A collection of the queue's name may have documents that are no jobs."""
-    due: Document = {"lte": now_ms, **({} if due_after is None else {"gt": due_after})}
-    return {"state": "ready", "due": due, "$or": [{"tries": {"exists": True}}, {"data": {"exists": True}}]}
+    due = lte(now_ms) if due_after is None else lte(now_ms).gt(due_after)
+    return {"state": "ready", "due": due, "$or": [{"tries": exists()}, {"data": exists()}]}
 
 
 @functools.lru_cache(maxsize=16)
@@ -213,7 +215,7 @@ class _Worker:
                     _log.error('The job "%s" cannot be put back. %s', row["document"]["id"], error)
 
     async def _running_jobs(self) -> list[Document]:
-        selection = _encode_filter({"state": "running", "due": {"exists": True}, "tries": {"exists": True}})
+        selection = _encode_filter({"state": "running", "due": exists(), "tries": exists()})
         parameters = {"fields": "id,state,worker,tries,due", "with": "revision", "count": False}
         try:
             return (await _Pages(self._db, _Query(self._jobs.name, selection, parameters)).all()).documents
