@@ -25,7 +25,7 @@ coracle = importlib.import_module("coracle")  # as the node serves it
 IS_ASYNC, HAS_MODEL = via.startswith("async"), via.endswith("model")
 FIELDS = ["code", "depot", "state", "weight", "fragile", "tries", "sent", "note", "address", "scans"]
 STATES = ["new", "road", "held", "done"]
-NOT_DONE = {"state": {"in": ["new", "road", "held"]}}
+NOT_DONE = {"state": coracle.is_in(["new", "road", "held"])}
 NAMES, MARKS, ZIPS = ",".join(FIELDS), ",".join(["%s"] * len(FIELDS)), "01234"
 WITH_HOME = "select p.*, to_json(d) as home from parcels p left join depots d on d.id = p.depot"
 HOME = {"home": {"one": "depots", "by": "depot"}}
@@ -237,7 +237,7 @@ def client(db, data, table):
         "getMany": lambda: of(c.get_many(data["ids"])),
         "list": lambda: gathered(c.list({}, sort="sent")),
         "list, no index": lambda: gathered(c.list({}, sort=["weight", "code"])),
-        "count": lambda: each(ZIPS, lambda zip, _: of(c.count({"address.zip": {"gte": zip}}))),
+        "count": lambda: each(ZIPS, lambda zip, _: of(c.count({"address.zip": coracle.gte(zip)}))),
         "join": lambda: gathered(c.list({}, join=HOME, **into(ParcelWithHome))),
         "join many": lambda: sorted_list(
             db["depots"].list(

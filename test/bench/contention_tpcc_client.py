@@ -11,7 +11,7 @@ from typing import Any
 SETTINGS = json.loads(sys.argv[1])
 sys.path.append(f"{SETTINGS['sdk']}/python")
 
-from coracle import AsyncCoracle, AsyncTransaction, CoracleError, increment  # noqa: E402
+from coracle import AsyncCoracle, AsyncTransaction, CoracleError, gte, increment, is_in, lt  # noqa: E402
 
 Row = dict[str, Any]
 
@@ -110,9 +110,9 @@ async def delivery(tx: AsyncTransaction, w: int, at: int, carrier: int) -> list[
 async def stock_level(db: CountingCoracle, w: int, d: int, threshold: int) -> int:
     db.runs += 1
     end = (await db["district"].get(id_of(w, d)))["next"]
-    sold = await db["order_line"].groups({"w": w, "d": d, "o": {"gte": end - 20, "lt": end}}, by="i")
+    sold = await db["order_line"].groups({"w": w, "d": d, "o": gte(end - 20).lt(end)}, by="i")
     ids = [id_of(w, each["group"]["i"]) for each in sold]
-    return await db["stock"].count({"id": {"in": ids}, "quantity": {"lt": threshold}})
+    return await db["stock"].count({"id": is_in(ids), "quantity": lt(threshold)})
 
 
 TRANSACTIONS: Row = {"newOrder": new_order, "payment": payment, "orderStatus": order_status, "delivery": delivery}

@@ -7,12 +7,12 @@ documents straight from its bytes. Anything else takes the general way."""
 from __future__ import annotations
 
 import functools
+import operator
 import re
 import sys
 import types
 from collections.abc import Callable
 from datetime import datetime
-from operator import contains
 from typing import Any
 
 from .errors import Document
@@ -20,6 +20,7 @@ from .layouts import _Layout, _layout_of
 
 _TYPES_OF_KINDS = {"str": str, "int": int, "float": float, "bool": bool, "datetime": datetime, "list": list}
 _is_written_time = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z", re.ASCII).fullmatch
+_is_member = operator.contains  # In the single file, contains() is a filter's operator.
 
 
 class _OtherShape(Exception):
@@ -65,7 +66,7 @@ class _ExactShape:
 
     def _copy_object(self, instance: object) -> Document:
         fields = instance.__dict__.copy()
-        if tuple(fields) != self._names or not all(map(contains, self._field_types, map(type, fields.values()))):
+        if tuple(fields) != self._names or not all(map(_is_member, self._field_types, map(type, fields.values()))):
             raise _OtherShape
         for name, shape in self._nested:
             if (value := fields[name]) is not None:
@@ -98,7 +99,7 @@ class _ExactShape:
             return not self._is_time or _is_written_time(value) is not None
         if shape := self._elements:
             return shape._json_types.issuperset(map(type, value)) and all(map(shape._is_written, value))
-        if tuple(value) != self._names or not all(map(contains, self._field_json_types, map(type, value.values()))):
+        if tuple(value) != self._names or not all(map(_is_member, self._field_json_types, map(type, value.values()))):
             return False
         for name, shape in self._spelt:
             if not shape._is_written(value[name]):

@@ -30,10 +30,10 @@ _find_sort_keys = re.compile(r'(-?)("(?:[^"\\]|\\.)*"|[^,]+)').findall
 # An ISO time with a zone, as a node reads it in filter/iso_time.c.
 _ZONED_BYTES_MAX = 100
 _match_zoned_time = re.compile(
-    rb"(?P<year>\d{4})-(?P<month>\d\d)-(?P<day>\d\d)[Tt ](?P<hour>\d\d):(?P<minute>\d\d)"
-    rb"(:(?P<second>\d\d)(\.(?P<fraction>\d+))?)?"
-    rb"( UTC|([Zz]| ?(?P<sign>[-+])(?P<hours>[01]\d|2[0-3])(:?(?P<minutes>[0-5]\d))?)(\[.*\])?)",
-    re.DOTALL,
+    r"(?P<year>\d{4})-(?P<month>\d\d)-(?P<day>\d\d)[Tt ](?P<hour>\d\d):(?P<minute>\d\d)"
+    r"(:(?P<second>\d\d)(\.(?P<fraction>\d+))?)?"
+    r"( UTC|([Zz]| ?(?P<sign>[-+])(?P<hours>[01]\d|2[0-3])(:?(?P<minutes>[0-5]\d))?)(\[.*\])?)",
+    re.ASCII | re.DOTALL,
 ).fullmatch
 
 
@@ -166,16 +166,18 @@ def _sort_value(value: Any, steps: _Steps, is_caseless: bool) -> tuple[int, Any]
         return 0, (None, False, True).index(value)
     if not isinstance(value, str):
         return (3, 0) if isinstance(value, (list, dict)) else (1, value)
+
+    # A time stands at its instant, unless it is an id. Two spellings of one instant compare as they are written.
+    texts = [value] if steps == ("id",) else [_in_utc(value), value]
     if is_caseless:
-        value = re.sub("[\u0300-\u036f]", "", unicodedata.normalize("NFD", value)).lower()
-    text = value.encode(errors="replace")
-    return 2, (_in_utc(text), text)  # Two spellings of one instant compare by their bytes.
+        texts = [re.sub("[\u0300-\u036f]", "", unicodedata.normalize("NFD", text)).lower() for text in texts]
+    return 2, [text.encode(errors="replace") for text in texts]
 
 
-def _in_utc(text: bytes) -> bytes:
+def _in_utc(text: str) -> str:
     """Returns a time with a zone in the form 2026-03-01T09:30:00.000000000Z, and any other text as it is."""
-    found = _match_zoned_time(text) if len(text) <= _ZONED_BYTES_MAX else None
-    if not found:
+    found = _match_zoned_time(text)
+    if not found or len(text.encode(errors="replace")) > _ZONED_BYTES_MAX:
         return text
     year, month, day, hour, minute, second, hours, minutes = (
         int(found[name] or 0) for name in ("year", "month", "day", "hour", "minute", "second", "hours", "minutes")
@@ -187,8 +189,8 @@ def _in_utc(text: bytes) -> bytes:
         local = datetime(year - shift, month, day, hour, minute, second)
     except ValueError:
         return text
-    utc = local - timedelta(hours=hours, minutes=minutes) * (-1 if found["sign"] == b"-" else 1)
+    utc = local - timedelta(hours=hours, minutes=minutes) * (-1 if found["sign"] == "-" else 1)
     if not 0 <= utc.year + shift <= 9999:
         return text
-    nanoseconds = (found["fraction"] or b"").ljust(9, b"0")[:9]
-    return f"{utc.year + shift:04}-{utc:%m-%dT%H:%M:%S}.{nanoseconds.decode()}Z".encode()
+    nanoseconds = (found["fraction"] or "").ljust(9, "0")[:9]
+    return f"{utc.year + shift:04}-{utc:%m-%dT%H:%M:%S}.{nanoseconds}Z"

@@ -10,6 +10,7 @@ import json
 import logging
 import math
 import os
+import re
 import sys
 import threading
 from collections.abc import AsyncIterator, Awaitable, Iterator
@@ -36,7 +37,17 @@ class NotAwaited:
         yield
 
 
+def chain_of(calls):
+    """The module has the first function of a chain, and each result has the next. The names are JavaScript's."""
+    chain = coracle
+    for name, *values in calls:
+        chain = getattr(chain, re.sub("([A-Z])", r"_\1", name).lower())(*values)
+    return chain
+
+
 VALUES = {
+    "$operators": chain_of,
+    "$trustedFilter": coracle.trusted_filter,
     "$increment": lambda given: increment(given[0], **given[1]),
     "$include": include,
     "$exclude": exclude,

@@ -3,6 +3,7 @@ nodes fail."""
 
 import pytest
 from lines import import_lines
+from operators import op
 from test_cases import increment, kind, methods_of, stored
 
 
@@ -73,13 +74,13 @@ def test_page(connect, cluster, name):
         documents, total = call("page", conditions, **options)
         return [document["n"] for document in documents], total
 
-    assert page({"n": {"lt": 50}}, sort="-n", offset=10, limit=3, fields="n") == ([39, 38, 37], 50)
+    assert page({"n": op.lt(50)}, sort="-n", offset=10, limit=3, fields="n") == ([39, 38, 37], 50)
     assert page({}, sort="n") == (list(range(100)), 1200)
     assert page({}, sort="n", offset=5, limit=1100) == (list(range(5, 1105)), 1200)
     assert (page({}, limit=0), page({}, offset=1200), page({"n": -1})) == (([], 1200), ([], 1200), ([], 0))
 
     import_lines(cluster.leader, name, b"".join(b'{"n":%d,"text":"%s"}\n' % (-n, b"x" * 800_000) for n in range(1, 6)))
-    assert page({"n": {"lt": 0}}, sort="n", limit=4) == ([-5, -4, -3, -2], 5), "a node's page ends at 2 MiB"
+    assert page({"n": op.lt(0)}, sort="n", limit=4) == ([-5, -4, -3, -2], 5), "a node's page ends at 2 MiB"
 
 
 def test_changes(connect, cluster, proxy, name):

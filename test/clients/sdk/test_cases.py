@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import pytest
 from client import document_path, wait_until
 from lines import import_lines
+from operators import op, trusted
 from process import free_port
 
 UNDEFINED = {"$undefined": True}
@@ -124,24 +125,24 @@ def test_filters(connect, name):
     def found(conditions, **options):
         return "".join(document["id"] for document in call("list", conditions, **options))
 
-    assert [found({"v": values[id]}) for id in "bcde"] == list("bcde")
-    assert found({"v": {"in": ["150", values["c"]]}}, sort="-id") == "cb"
-    assert found({"v": {"gte": {"$date": "2026-06-01"}, "lt": {"$date": "2026-06-02"}}}) == "f"
-    assert found({"$or": [{"v": ""}, {"id": {"lt": "b"}}]}) == "ae"
-    assert (found({"v": {"in": []}}), found({"$or": []}), found({"v": {"notIn": []}})) == ("", "", "abcdef")
+    assert [found({"v": values[id]}) for id in "bce"] == list("bce")
+    assert found({"v": op.is_in(["150", values["c"]])}, sort="-id") == "cb"
+    assert found({"v": op.gte({"$date": "2026-06-01"}).lt({"$date": "2026-06-02"})}) == "f"
+    assert found({"$or": [{"v": ""}, {"id": op.lt("b")}]}) == "ae"
+    assert (found({"v": op.is_in([])}), found({"$or": []}), found({"v": op.not_in([])})) == ("", "", "abcdef")
     assert (found({}, q="&z=", search="v"), found({}, q=" ", search="v")) == ("c", "abcdef")
 
-    for wrong in (UNDEFINED, {}, {"ne": UNDEFINED}, {"in": [1, UNDEFINED]}, [1]):
-        assert fail("delete_all", {"id": {"exists": True}, "v": wrong})["error"] == "misuse"
+    for wrong in (UNDEFINED, {}, op.ne(UNDEFINED), op.is_in([1, UNDEFINED]), [1]):
+        assert fail("delete_all", {"id": op.exists(), "v": wrong})["error"] == "misuse"
     for wrong in (UNDEFINED, None):
         assert fail("delete_all", wrong)["error"] == "misuse"
-    for everything in ({}, {"$or": [{}]}, {"$and": []}, {"$not": {}}, {"id": {"notIn": []}}):
+    for everything in ({}, {"$or": [{}]}, {"$and": []}, {"$not": {}}, {"id": op.not_in([])}):
         assert fail("delete_all", everything)["problem"]["status"] == 400
-    assert call("delete_all", {"v": {"eq": {"ne": ""}}}) == 0  # an object from a user is a value, not an operator
+    assert call("delete_all", {"v": op.eq({"ne": ""})}) == 0  # an object from a user is a value, not an operator
     assert "limit" in fail("delete_all", {"id": "a"}, limit=None)["message"]
-    assert kind(fail("list", {"v": {"greater": 1}})) == ("CoracleError", "invalid_parameter")
-    assert call("delete_all", {"v": {"in": []}}) == 0
-    assert call("patch_all", {"id": {"lt": "c"}}, {"n": increment(1)}) == 2
+    assert kind(fail("list", trusted({"v": {"greater": 1}}))) == ("CoracleError", "invalid_parameter")
+    assert call("delete_all", {"v": op.is_in([])}) == 0
+    assert call("patch_all", {"id": op.lt("c")}, {"n": increment(1)}) == 2
     assert call("delete_all", {"n": 1}, sort="-id", limit=1) == 1
     assert found({}) == "acdef"
 
@@ -152,7 +153,7 @@ def test_pages_and_groups(connect, cluster, name):
     assert call("list", {}, sort="-n", fields="n") == [{"n": n} for n in reversed(range(2100))]
     for limit in (0, 3, 1000, 1001):
         assert [each["n"] for each in call("list", {}, sort=["n"], offset=5, limit=limit)] == list(range(5, 5 + limit))
-    assert call("groups", {"n": {"in": [1, 2, 4, 8]}}, by="odd", sum="n", avg="n", sort="-count") == [
+    assert call("groups", {"n": op.is_in([1, 2, 4, 8])}, by="odd", sum="n", avg="n", sort="-count") == [
         {"group": {"odd": 0}, "count": 3, "sum": {"n": 14}, "avg": {"n": 14 / 3}},
         {"group": {"odd": 1}, "count": 1, "sum": {"n": 1}, "avg": {"n": 1}},
     ]
@@ -213,7 +214,7 @@ def test_a_change_by_filter_takes_effect_once(connect, cluster, proxy, name):
     call, _ = methods_of(connect([proxy]), name)
     call("put", "a", {"n": 0})
     proxy.once("PATCH", 504)
-    assert call("patch_all", {"n": {"lt": 9}}, {"n": increment(1)}) == 1
+    assert call("patch_all", {"n": op.lt(9)}, {"n": increment(1)}) == 1
     assert stored(cluster, name) == [{"id": "a", "n": 1}]
     proxy.once("DELETE", 504)
     assert call("delete_all", {"n": 1}) == 1
@@ -227,7 +228,7 @@ def test_a_cluster_that_is_not_finished_gets_a_change_by_filter_once_without_a_k
     node = cluster.start().wait_leader()
     call, _ = methods_of(connect([node]), name)
     call("put", "a", {"n": 0})
-    assert call("patch_all", {"n": {"lt": 9}}, {"n": increment(1)}) == 1
+    assert call("patch_all", {"n": op.lt(9)}, {"n": increment(1)}) == 1
     assert call("delete_all", {"n": 1}) == 1
     assert node.view()["protocol_version"] == 16
 

@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 from conftest import DRIVERS, ROOT
+from operators import op
 from test_cases import increment, methods_of, stored
 from test_reads import fill
 from test_transactions import begin, end
@@ -65,7 +66,7 @@ def test_every_call_with_a_patch(connect, cluster, name):
     client = connect()
     call, _ = methods_of(client, name)
     call("add_all", [{"id": "a", "tags": [0] * 4}, {"id": "b", "tags": {"x": 0}}])
-    everything = {"id": {"exists": True}}
+    everything = {"id": op.exists()}
     call("patch_all", everything, {"tags": {"0": 1}})
     call("claim", everything, {"tags": {"1": 2}})
     begin(client).tx("patch_all", name, everything, {"tags": {"2": 3}})

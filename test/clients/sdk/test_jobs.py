@@ -8,6 +8,7 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 from client import document_path, wait_until
+from operators import trusted
 from process import free_port
 
 UNFINISHED = "Its worker did not finish it."
@@ -190,6 +191,8 @@ def test_jobs_whose_workers_keep_dying_do_not_share_a_process(connect, cluster, 
     assert others == ["once", "z"]
     put_job(node, name, "later", due=10**12 + 1, error={"from": "another program"})
     assert started(worker, 1) == ["later"]
+    put_job(node, name, "last", due=10**12 + 2, error=["from", "another program"])
+    assert started(worker, 1) == ["last"]
     jobs = stored(node, name)
     assert (jobs[waiting]["state"], jobs[waiting]["tries"]) == ("ready", 2)
     assert (jobs["spent"]["state"], jobs["spent"]["error"]) == ("failed", UNFINISHED)
@@ -296,7 +299,7 @@ def test_a_bad_list_does_not_stop_the_others(connect, make_cluster):
 
     for name in ("good", "revoked", "secret"):
         client.begin("follow", name, name, {})
-    client.begin("follow", "malformed", "good", {"a": {"greater": 1}})
+    client.begin("follow", "malformed", "good", trusted({"a": {"greater": 1}}))
     wait_for(good=0, revoked=0, secret="token_needed", malformed="invalid_parameter")
     allow("good")
     for count, id in enumerate("ab", 1):

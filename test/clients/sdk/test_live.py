@@ -3,13 +3,16 @@ leader. Method: proxies count the requests, and write between a client's request
 
 import itertools
 import json
+import os
 import random
 import threading
 from contextlib import ExitStack, contextmanager
+from datetime import datetime, timedelta
 
 import pytest
 from client import wait_until
 from conftest import Proxy, ProxyHandler
+from operators import op
 from test_reads import fill
 
 
@@ -129,6 +132,58 @@ def test_a_long_window_is_filled_up(connect, cluster, name, is_dropped):
     assert [each["id"] for each in shown] == (["999"] if is_dropped else [f"{n:03}" for n in range(70, 130)])
 
 
+OTHER_TEXTS = [
+    "2026", "2026-03", "2026-02-28", "2026-03-01", "2026-03-01T00:10:00", "2026-02-28 23:50", "2026-03-01T00Z",
+    "2026-02-30T00:00:00Z", "2026-02-28T23:59:60Z", "2026-03-01T00:00:00+24:00", "2026-03-01T00:00:00 01:00",
+    "9999-12-31T23:30:00-01:00", "0000-01-01T00:30:00+01:00", "", "1 March", "now",
+]
+
+
+def draw_text(chance):
+    """Returns a text and its place in the order. A time with a zone stands where its instant in UTC does."""
+    if chance.random() < 0.2:
+        text = chance.choice(OTHER_TEXTS)
+        return text, (text, text)
+    seconds, fraction = chance.choice([("", ""), (":00", ""), (":07", ""), (":00", "000"), (":00", "5"), (":07", "25")])
+    zone, east_minutes = chance.choice([
+        ("Z", 0), ("z", 0), (" UTC", 0), ("+00:00", 0), ("+01", 60), ("-0330", -210), (" +0100", 60), ("-05:00", -300),
+        ("+14:00", 840), ("+01:00[Europe/Paris]", 60),
+    ])
+    utc = datetime(2026, 3, 1) + timedelta(minutes=30 * chance.randrange(-6, 6))
+    local = utc + timedelta(minutes=east_minutes)
+    text = f"{local:%Y-%m-%d}{chance.choice('TTt ')}{local:%H:%M}{seconds}{'.' * bool(fraction)}{fraction}{zone}"
+    return text, (f"{utc:%Y-%m-%dT%H:%M}{seconds or ':00'}.{fraction:0<9}Z", text)
+
+
+@pytest.mark.parametrize("window", [
+    {"sort": "at"}, {"sort": "-at", "limit": 70}, {"sort": "at", "collation": "caseless"},
+], ids=["all", "latest", "caseless"])
+def test_a_long_window_orders_times_by_their_instants(connect, cluster, name, window):
+    """Many times change between the pages and the request for the changes, so the client must place them itself."""
+    seed = int(os.environ.get("CORACLE_SEED", 1))
+    print("seed", seed)
+    node, chance, places, moved = cluster.leader, random.Random(seed), {}, []
+
+    def documents(ids):
+        for id in ids:
+            text, places[id] = draw_text(chance)
+            yield {"id": id, "at": text, "padding": "x" * 40_000}
+
+    def move(request):
+        if "since=" in request and not moved:
+            moved.extend(documents(chance.sample(sorted(places), 50)))
+            for start in range(0, len(moved), 10):
+                write(node, name, {each["id"]: each for each in moved[start:start + 10]})
+
+    fill(node, name, documents(f"{n:03}" for n in range(120)))
+    with proxy_of(node, move) as proxy:
+        shown = connect([proxy]).begin("live", name, {}, window=window).event()["shown"]
+    fold = str.lower if "collation" in window else str
+    ordered = sorted(sorted(places), key=lambda id: [*map(fold, places[id])], reverse=window["sort"] == "-at")
+    expected = ordered[:window.get("limit")]
+    assert moved and [(each["id"], each["at"]) for each in shown] == [(id, places[id][1]) for id in expected]
+
+
 # ---- Which lists a write wakes
 
 
@@ -154,8 +209,8 @@ def test_a_write_wakes_only_its_lists(connect, node, name):
     with proxy_of(node) as proxy:
         client = connect([proxy])
         for tenant in range(200):
-            is_done = {"state": {"eqCaseless": "done"}}
-            client.begin("follow", tenant, name, {"tenant": {"in": [tenant, "all"]}, "$not": is_done})
+            is_done = {"state": op.eq_caseless("done")}
+            client.begin("follow", tenant, name, {"tenant": op.is_in([tenant, "all"]), "$not": is_done})
         assert changed_lists(client, 200) == {tenant: [] for tenant in range(200)}
 
         # A list that has shown these writes has finished its start.

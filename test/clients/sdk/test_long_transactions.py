@@ -5,6 +5,7 @@ import json
 from typing import Any
 
 from conftest import Client
+from operators import op
 from test_cases import increment, stored
 from test_ordered_writes import DONE, READS, SPELT, TIME, declare, language  # noqa: F401
 from test_reads import fill
@@ -120,5 +121,5 @@ def test_a_read_follows_small_patches_of_large_documents(connect: Any, cluster: 
     client = begin(connect())
     for n in range(260):
         client.tx("patch", name, n, {"position": -n})
-    assert client.tx("first", name, {"position": {"lt": 0}}, sort="position")["id"] == 259
+    assert client.tx("first", name, {"position": op.lt(0)}, sort="position")["id"] == 259
     assert end(client) == DONE

@@ -6,6 +6,7 @@ import json
 import re
 
 from client import request
+from operators import op
 from test_cases import kind, methods_of
 from test_reads import DOCUMENTS, fill, ids
 
@@ -14,7 +15,7 @@ def test_first_many_and_explain(connect, cluster, name):
     odd = ["007", "-0", "1e3", "a,b", "9" * 40, "9" * 300, "null", 'é"']
     fill(cluster.leader, name, [{"id": n if n % 2 else str(n), "n": n} for n in range(1100)] + [{"id": i} for i in odd])
     call, fail = methods_of(connect(), name)
-    assert call("first", {"n": {"lt": 5}}, sort="-n") == {"id": "4", "n": 4}
+    assert call("first", {"n": op.lt(5)}, sort="-n") == {"id": "4", "n": 4}
     assert call("first", {"n": 3}, expand={"n": name})["expanded"] == {"n": {"id": 3, "n": 3}}
     assert call("first", {"n": -1}) is None and fail("first", None)["error"] == "misuse"
 
@@ -27,7 +28,7 @@ def test_first_many_and_explain(connect, cluster, name):
 
     plan = call("explain", {"n": 3})
     assert (plan["returned"], plan["advice"]) == (1, f"PUT /v1/collections/{name}/indexes/n")
-    assert call("explain", {"id": {"in": [5, 6]}}, sum="n")["examined"] == 2
+    assert call("explain", {"id": op.is_in([5, 6])}, sum="n")["examined"] == 2
 
 
 def test_a_transaction_checks_its_lookups(connect, cluster, name):
@@ -76,7 +77,7 @@ def test_a_window_follows_its_order(connect, cluster, name, language):
     numbers = [10] if language == "python" else []  # JavaScript warns, since its calls may share their options.
     for wrong in ({"limit": 0}, {"offset": 1}, *numbers):
         assert client.begin("live", name, {}, window=wrong).error()["error"] == "misuse"
-    live = connect().begin("live", name, {"n": {"gte": 0}}, window={"sort": "-n", "limit": 2}, fields=["n", "id"])
+    live = connect().begin("live", name, {"n": op.gte(0)}, window={"sort": "-n", "limit": 2}, fields=["n", "id"])
     assert live.event()["shown"] == [{"id": "d", "n": 3}, {"id": "c", "n": 2}]
     call("patch", "a", {"text": "outside the window"})
     for change, expected in [

@@ -9,7 +9,7 @@ import pytest
 from pydantic import VERSION, BaseModel, Field, validator
 from test_python_tables import client, run  # noqa: F401
 
-from coracle import AsyncCoracle, Coracle, CoracleError
+from coracle import AsyncCoracle, Coracle, CoracleError, gt, ne
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -105,8 +105,8 @@ def test_every_filter_keeps_them(owner, fresh, name):
     owner[name].put("a", {"at": EXACT, "day": CUT, "parent": "p"})
     owner[f"{name}-parents"].put("p", {})
     assert len(fresh(lambda db: collected(db[name].list({"at": AT})))) == 1
-    assert fresh(lambda db: db[name].count({"at": {"gt": AT}})) == 0
-    assert fresh(lambda db: db[name].delete_all({"at": {"ne": AT}})) == 0
+    assert fresh(lambda db: db[name].count({"at": gt(AT)})) == 0
+    assert fresh(lambda db: db[name].delete_all({"at": ne(AT)})) == 0
     assert list(fresh(lambda db: db.read(lambda view: [view.count(name, {"at": AT})]))) == [1]
     assert fresh(lambda db: db.transaction(lambda tx: tx.count(name, {"at": AT}))) == 1
     has = {"$has": {"many": name, "by": "parent", "filter": {"at": AT}}}

@@ -1,5 +1,6 @@
 """Goal: in filters and `fields`, a name looks into the elements of an array. Where it does not, the client says so."""
 
+from operators import op
 from test_cases import methods_of, stored
 
 TEAMS = [{"id": "a", "members": [{"user": "ada", "n": 1}]}, {"id": "b", "members": []}]
@@ -9,8 +10,8 @@ def test_a_name_looks_into_an_array(connect, cluster, name):
     call, _ = methods_of(connect(), name)
     call("add_all", TEAMS)
     assert call("list", {"members.user": "ada"}, fields="members.n") == [{"members": [{"n": 1}]}]
-    assert call("patch_all", {"members.user": {"ne": "ada"}}, {"idle": True}) == 1
-    assert call("delete_all", {"members.user": {"exists": False}}) == 1
+    assert call("patch_all", {"members.user": op.ne("ada")}, {"idle": True}) == 1
+    assert call("delete_all", {"members.user": op.exists(False)}) == 1
     assert stored(cluster, name) == TEAMS[:1]
 
 

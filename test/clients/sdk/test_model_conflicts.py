@@ -10,7 +10,7 @@ import pytest
 from pydantic import BaseModel, Field
 from test_model_faults import db, needs_pydantic_2, of, plain  # noqa: F401
 
-from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, increment
+from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, gte, increment, ne
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -122,11 +122,11 @@ def test_a_bulk_change_is_checked_before_its_first_write(of, plain):
     stored = [{"id": f"{n:03}", "left": int(n < 449), "owner": str(n)} for n in range(450)]
     plain.add_all(stored)
     with pytest.raises(ValueError, match="left"):
-        of(Stock).patch_all({"left": {"gte": 0}}, {"left": increment(-1)})
+        of(Stock).patch_all({"left": gte(0)}, {"left": increment(-1)})
     with pytest.raises(ValueError, match="left"):
         of(Stock).add_all([{"id": "new"}, {"id": "000", "left": -1}], existing="merge")
     with pytest.raises(CoracleError, match="stauts"):
-        of(Stock).patch_all({"stauts": {"ne": "open"}}, {"left": 0})
+        of(Stock).patch_all({"stauts": ne("open")}, {"left": 0})
     assert list(plain.list()) == stored
     assert of(Stock).patch_all({"left": 1}, {"left": increment(-1)}, limit=440, sort="-id", expires_in=600) == 440
     assert plain.count({"left": 1}) == 9 and plain.time_left("448") <= 600 < plain.time_left("000")
@@ -226,7 +226,7 @@ def test_a_patch_all_that_stops_names_what_it_has_changed(proxy, plain):
     plain.add_all({"id": id, "left": 1} for id in "abc")
     after_first_read(proxy, plain, lambda: plain.put("b", {"left": 0}))
     with Coracle(proxy.url) as other, pytest.raises(Conflict, match='after 1 of 3 documents.*"b"') as caught:
-        other.collection(plain.name, model=Stock).patch_all({"left": {"gte": 0}}, {"left": increment(-1)})
+        other.collection(plain.name, model=Stock).patch_all({"left": gte(0)}, {"left": increment(-1)})
     assert (caught.value.code, caught.value.problem["ids"]) == ("change_incomplete", ["a"])
     assert [each["left"] for each in plain.list()] == [0, 0, 1]
 

@@ -19,7 +19,9 @@ from typing_extensions import TypedDict
 
 sys.path.append(str(ROOT / "sdk/python"))
 
-from coracle import AsyncCoracle, Coracle, CoracleError, errors, increment, json_patch  # noqa: E402
+from coracle import (  # noqa: E402
+    AsyncCoracle, Coracle, CoracleError, errors, exists, gt, increment, is_null, json_patch, lt, ne, some,
+)
 from pydantic import BaseModel, Field  # noqa: E402
 
 assert pydantic.VERSION.startswith(os.environ.get("CORACLE_PYDANTIC", "")), "Debian 12 has pydantic 1, and 13 has 2"
@@ -217,14 +219,14 @@ class Order(BaseModel, **BY_NAME):
     n: int = 0
 
 
-UNPAID = {"paid_at": {"isNull": True}}
+UNPAID = {"paid_at": is_null()}
 MISTAKES = [
     ("delete_all", [UNPAID], {}), ("patch_all", [UNPAID, {"n": 1}], {}), ("patch_all", [{}, {"paid_at": "now"}], {}),
-    ("delete_all", [{"$or": [{"n": 7}, {"$not": {"/paid_at": {"exists": True}}}]}], {}),
+    ("delete_all", [{"$or": [{"n": 7}, {"$not": {"/paid_at": exists()}}]}], {}),
     ("patch_all", [UNPAID, {"paidAt": "now"}], {}), ("delete_all", [{"n": 0}], {"sort": "-paid_at", "limit": 1}),
-    ("delete_all", [{"lines.*.unit_price": {"ne": 1}}], {}), ("delete_all", [{"best_line.unitPrice": {"ne": 1}}], {}),
-    ("delete_all", [{"lines": {"any": {"unit_price": {"isNull": True}}}}], {}),
-    ("delete_all", [{"lines.unit_price": {"ne": 1}}], {}), ("delete_all", [{"paid_at": None}], {}),
+    ("delete_all", [{"lines.*.unit_price": ne(1)}], {}), ("delete_all", [{"best_line.unitPrice": ne(1)}], {}),
+    ("delete_all", [{"lines": some({"unit_price": is_null()})}], {}),
+    ("delete_all", [{"lines.unit_price": ne(1)}], {}), ("delete_all", [{"paid_at": "2026"}], {}),
     ("patch", ["a", {"paid_at": None}], {}), ("patch", ["a", {"bestLine": {"unit_price": increment()}}], {}),
     ("patch", ["a", {"by_day": {"monday": {"unit_price": 2}}}], {}),
     ("patch", ["a", json_patch([{"op": "add", "path": "/lines/0/unit_price", "value": 2}])], {}),
@@ -261,7 +263,7 @@ def test_documents_with_the_names_of_the_model_work(of, plain):
     lambda orders: orders.first({}, join={"same": {"many": orders, "by": "paid_at"}}),
 ])
 def test_a_read_refuses_that_name_too(of, read):
-    assert of(Order).count({"paidAt": None, "id": "a"}) == 0
+    assert of(Order).count({"paidAt": is_null(), "id": "a"}) == 0
     with pytest.raises(TypeError, match='Order stores "paid_at" as "paidAt". Use that name.'):
         read(of(Order))
 
@@ -351,8 +353,8 @@ def test_a_duration_as_text_has_no_order(of):
     runs = of(Run)
     runs.add(Run(took=9))
     for query in (
-        lambda: runs.page(sort="-took"), lambda: runs.count({"took": {"lt": "PT10M"}}), lambda: runs.groups(min="took"),
-        lambda: runs.count({"laps": {"any": {"gt": "PT1S"}}}), lambda: runs.delete_all({"$not": {"took": {"gt": "P"}}}),
+        lambda: runs.page(sort="-took"), lambda: runs.count({"took": lt("PT10M")}), lambda: runs.groups(min="took"),
+        lambda: runs.count({"laps": some(gt("PT1S"))}), lambda: runs.delete_all({"$not": {"took": gt("P")}}),
     ):
         with pytest.raises(TypeError, match="9 seconds come after 10 minutes"):
             query()
@@ -629,7 +631,7 @@ def test_computed_fields(db, of, plain):
         def end(self) -> int:
             return self.start + 2
 
-    visits, late = of(Visit), {"end": {"gt": 11}}
+    visits, late = of(Visit), {"end": gt(11)}
     visits.put("a", Visit(start=10, later=[Visit(start=20)]))
     for query in (
         lambda: visits.count(late), lambda: visits.paginate(sort="end"), lambda: visits.groups(sum="end"),
@@ -639,7 +641,7 @@ def test_computed_fields(db, of, plain):
     ):
         with pytest.raises(TypeError, match='Visit computes ".*end"'):
             query()
-    assert plain.count({"end": {"exists": False}}) == 1
+    assert plain.count({"end": exists(False)}) == 1
     visits.update("a", changed)
     assert "end" not in plain.get("a")
 

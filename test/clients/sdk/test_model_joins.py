@@ -11,7 +11,7 @@ from pydantic import BaseModel
 from test_model_faults import db, of, plain  # noqa: F401
 from test_python_tables import client, next_of, run  # noqa: F401
 
-from coracle import Conflict, Coracle, increment, set_to
+from coracle import Conflict, Coracle, gt, increment, lt, set_to
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -43,7 +43,7 @@ def cards(db: Any, plain: Any) -> Any:
 def test_all_reads(cluster: Any, name: str, cards: Any, client: Any, run: Any) -> None:
     db = client(cluster.followers[0].url)
     boards = db.collection(name, model=Board)
-    early = {"many": cards, "by": "board", "filter": {"due": {"lt": date(2026, 3, 3)}}}
+    early = {"many": cards, "by": "board", "filter": {"due": lt(date(2026, 3, 3))}}
     has, join = {"$has": early}, {"cards": {**early, "sort": ["-due"], "limit": 1, "fields": ["due"]}}
     as_dict = {"id": 1, "title": "b", "cards": [{"due": "2026-03-02"}]}
     for into, expected in ((None, as_dict), (FullBoard, FullBoard("b", [Card(due=date(2026, 3, 2))]))):
@@ -79,11 +79,11 @@ def test_refusals(db: Any, plain: Any, cards: Any) -> None:
         with pytest.raises(TypeError, match=words):
             call()
     plain.patch(1, {"$has": set_to(5)})
-    assert plain.delete_all({"$has": {"gt": 4}}) == 1
+    assert plain.delete_all({"$has": gt(4)}) == 1
 
 
 @pytest.mark.parametrize("earlier_reads", [0, 20])
-@pytest.mark.parametrize("only_fields", [None, "title"])
+@pytest.mark.parametrize("only_fields", [None, "title,cards"])
 def test_a_joined_change_is_a_conflict(db: Any, plain: Any, cards: Any, earlier_reads: int, only_fields: Any) -> None:
     def joined(tx: Any) -> None:
         for id in (1, 99):

@@ -12,7 +12,7 @@ import pytest
 from pydantic import BaseModel, Field, create_model
 from test_model_faults import BY_NAME, before_validation, changed, db, needs_pydantic_2, of, plain  # noqa: F401
 
-from coracle import CoracleError, increment, json_schema
+from coracle import CoracleError, exists, increment, json_schema, ne
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -31,8 +31,8 @@ def test_an_aliased_id_gets_no_default(of: Any, plain: Any, hint: Any, default: 
     assert of(model).get("a").id == "a"
     of(model).add(model())
     with pytest.raises(TypeError, match='only as "id"'):
-        of(model).delete_all({"_id": {"ne": "a"}})
-    assert of(model).delete_all({"id": {"ne": "a"}}) == 1
+        of(model).delete_all({"_id": ne("a")})
+    assert of(model).delete_all({"id": ne("a")}) == 1
 
 
 def root_validator(method: Any) -> Any:
@@ -97,7 +97,7 @@ def test_the_advice_for_a_computed_field_works(of: Any, plain: Any) -> None:
     with pytest.raises(CoracleError, match='lack /link.*existing="keep"'):
         fill(plain, new)
     plain.schema(new, existing="keep")
-    assert plain.count({"link": {"exists": False}}) == 1
+    assert plain.count({"link": exists(False)}) == 1
     assert of(new).update("a", lambda same: same) == of(new).get("a")
     assert not fill(plain, new)
 

@@ -141,6 +141,25 @@ def test_joined_and_nested_instances(db, plain, read):
         posts.put("p", renamed)
 
 
+@pytest.mark.parametrize("star", ["", "*."])
+def test_fields_names_the_fields_of_a_join(db, plain, read, star):
+    @dataclass
+    class Post:
+        author: User
+        readers: list[User]
+
+    posts = db[f"{plain.name}-posts"]
+    posts.put("p", {"by": "ada", "read_by": ["ada"]})
+    join = {"author": {"one": plain, "by": "by"}, "readers": {"one": plain, "by": "read_by.*"}}
+    fields = ["author.name", "author.town", f"readers.{star}name", f"readers.{star}town"]
+    post = posts.first({}, fields=fields, join=join, into=Post)
+    assert asdict(post) == {"author": READ, "readers": [READ]}
+    assert_lacks_secret(post.author, plain)
+    assert_lacks_secret(post.readers[0], plain)
+    post = posts.first({}, fields="author,author.name,readers", join=join, into=Post)
+    assert post.author.secret == post.readers[0].secret == STORED["secret"]
+
+
 def test_replace_computes_no_field_from_a_default(plain):
     @dataclass
     class Line:

@@ -14,7 +14,7 @@ from application_models import ByCard, ByTransfer, Payment, Role, now
 from pydantic import BaseModel, Field, create_model
 from test_model_faults import BY_NAME, IS_NEW, changed, db, needs_exclude, needs_pydantic_2, of, plain  # noqa: F401
 
-from coracle import Coracle, CoracleError, CreatedAt, UpdatedAt, increment, json_schema, set_to
+from coracle import Coracle, CoracleError, CreatedAt, UpdatedAt, increment, is_null, json_schema, set_to
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -53,7 +53,7 @@ def test_a_new_default_is_warned_of_or_filled(of: Any, plain: Any) -> None:
     assert plain.count({"paid": False}) == 0
     check = plain.schema(Invoice, table=True, existing="fill")
     assert check["filled"] == 1 and "warnings" not in check
-    assert list(of(Invoice).list({"paid": False, "created": None})) == [Invoice(total=10)]
+    assert list(of(Invoice).list({"paid": False, "created": is_null()})) == [Invoice(total=10)]
 
 
 def test_the_rules_hold_as_long_as_the_table(plain: Any) -> None:

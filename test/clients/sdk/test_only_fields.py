@@ -4,6 +4,7 @@ import json
 from dataclasses import dataclass
 
 import pytest
+from operators import op
 from test_cases import increment, kind, methods_of, stored
 from test_python import run
 from test_reads import fill
@@ -58,7 +59,7 @@ def test_put_needs_the_whole_document(connect, cluster, name):
     fill(cluster.leader, name, [{"id": id, "n": 1, "other": 1} for id in ("a", 7, "c", "d", "e")])
     client = begin(connect())
     client.tx("get", name, "a", only_fields="n")
-    client.tx("list", name, {"id": {"in": [7, "c", "d"]}}, only_fields="n", expand={"other": name})
+    client.tx("list", name, {"id": op.is_in([7, "c", "d"])}, only_fields="n", expand={"other": name})
     client.tx("get", name, "c")
     client.tx("get_many", name, ["d"])
     client.tx("list", name, {"id": "e"}, fields="id")
@@ -131,10 +132,10 @@ def test_changes_by_filter_commit_beside_a_counter(connect, cluster, name):
 def test_the_guard_holds_until_the_commit(connect, cluster, name):
     fill(cluster.leader, name, [{"id": "a", "tags": "old"}])
     client = begin(connect())
-    assert client.tx("delete_all", name, {"tags": {"ne": "keep"}}) == 1
+    assert client.tx("delete_all", name, {"tags": op.ne("keep")}) == 1
     client.collection(name, "patch", "a", {"tags": ["keep"]})
     assert end(client) == {"run": 2}
-    assert client.begin("tx", "delete_all", name, {"tags": {"ne": "keep"}}).error()["error"] == "CoracleError"
+    assert client.begin("tx", "delete_all", name, {"tags": op.ne("keep")}).error()["error"] == "CoracleError"
     assert "error" in end(client) and len(stored(cluster, name)) == 1
 
 

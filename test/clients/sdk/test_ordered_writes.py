@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 from conftest import Client
+from operators import op
 from test_cases import closed, increment, kind, stored  # noqa: F401
 from test_python import run
 from test_reads import fill
@@ -58,7 +59,7 @@ def test_each_write_is_completed(connect: Any, cluster: Any, proxy: Any, name: s
     begin(client, combine_writes=False).tx("put", name, "a", {})
     client.tx("patch", name, "b", {"n": increment(1)}, create=True)
     assert [client.tx("get", name, id)["n"] for id in "ab"] == [10, 11]
-    assert client.tx("count", name, {"n": {"gte": 10}}) == 3
+    assert client.tx("count", name, {"n": op.gte(10)}) == 3
     assert end(client) == DONE
 
 

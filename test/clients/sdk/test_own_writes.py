@@ -3,6 +3,7 @@ test_random_transactions.py mixes all calls; here are the examples, the errors a
 
 import json
 
+from operators import op
 from test_cases import increment, methods_of, stored
 from test_reads import fill
 from test_transactions import ACCOUNTS, begin, end
@@ -156,7 +157,7 @@ def test_a_strict_schema_checks_the_paths_and_converts_the_times(connect, cluste
     assert cluster.leader.request("PUT", f"/v1/collections/{name}/schema/current?strict=true", schema).status == 201
     times = [f"2026-03-01T0{hour}:00:00.000Z" for hour in range(6)]
     fill(cluster.leader, name, [{"id": hour, "at": at, "to": [hour]} for hour, at in enumerate(times)])
-    client, early = begin(connect()), {"at": {"lt": "2026-03-01T06:00:00+03:00"}}
+    client, early = begin(connect()), {"at": op.lt("2026-03-01T06:00:00+03:00")}
     client.tx("patch", name, 2, {"at": times[4]})
     assert client.begin("tx", "count", name, {"ta": 1}).error()["code"] == "invalid_field"
     assert client.tx("groups", name, early, max="at")[0]["max"] == {"at": times[1]}
@@ -177,10 +178,10 @@ def test_a_thousand_writes_and_long_lists(connect, cluster, name):
 
     # The matches before this one fill more than the page of one check.
     begin(client).tx("delete", name, 1000)
-    assert client.tx("first", name, {"n": {"gt": 0}}, sort="n", offset=38, only_fields="text")["id"] == 1039
+    assert client.tx("first", name, {"n": op.gt(0)}, sort="n", offset=38, only_fields="text")["id"] == 1039
     client.collection(name, "patch", 1039, {"text": "changed"})
     assert end(client) == {"run": 2}
-    patched = client.tx("patch_all", name, {"n": {"lt": 2000}}, {"seen": True})
+    patched = client.tx("patch_all", name, {"n": op.lt(2000)}, {"seen": True})
     assert client.tx("count", name, {"seen": True}) == patched
     for id in "ab":
         client.tx("put", name, id, {"text": "x" * 530_000})

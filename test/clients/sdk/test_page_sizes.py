@@ -5,6 +5,7 @@ import json
 import re
 
 from client import wait_until
+from operators import op
 from test_cases import methods_of
 from test_reads import fill
 
@@ -25,7 +26,7 @@ def limits_of(proxy):
 def test_a_count_asks_for_no_document(connect, cluster, proxy, name):
     fill(cluster.leader, name, DOCUMENTS[:10])
     call, _ = methods_of(client := connect([proxy]), name)
-    high = {"rank": {"gt": 40}}
+    high = {"rank": op.gt(40)}
     assert (call("count", high), call("page", high, limit=0)) == (4, [[], 4])
     assert client.read([["count", name, high, {}]]) == [4]
     client.begin("transact").event()
@@ -78,7 +79,7 @@ def test_explain_runs_a_page_a_list_or_a_count(connect, cluster, name):
         ({}, True, 100), ({"count": False}, False, 1000), ({"count": False, "limit": 5}, False, 5),
         ({"limit": 0}, True, 0),
     ]:
-        plan = call("explain", {"rank": {"gte": 0}}, **options)
+        plan = call("explain", {"rank": op.gte(0)}, **options)
         assert (plan["count"] is not None, plan["returned"]) == (counts, returned), options
 
 

@@ -31,7 +31,9 @@ from test_cases import stored
 sys.path.append(str(ROOT / "sdk/python"))
 
 import coracle  # noqa: E402
-from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, Unavailable, increment  # noqa: E402
+from coracle import (  # noqa: E402
+    AsyncCoracle, Conflict, Coracle, CoracleError, Unavailable, contains, increment, ne, prefix,
+)
 from coracle.messages import _Parser  # noqa: E402
 
 CALLS = int(os.environ.get("CORACLE_SDK_CALLS", 3000))  # at once, while nodes fail
@@ -210,7 +212,7 @@ def test_stored_times_can_be_converted(db, cluster, name):
             booking["ends"] = datetime.fromisoformat(booking["ends"])
         return booking
 
-    for found in bookings.list({"ends": {"contains": "T"}}, fields="id"):
+    for found in bookings.list({"ends": contains("T")}, fields="id"):
         bookings.update(found["id"], in_utc)
 
     assert [booking["ends"] for booking in stored(cluster, name)] == 3 * [old[2]] + others
@@ -483,7 +485,7 @@ def test_many_locks_share_few_connections(cluster, name):
                     await all_held.wait()
 
             await asyncio.gather(*map(hold, range(100)))
-            assert await db["locks"].count({"id": {"prefix": name}}) == 0
+            assert await db["locks"].count({"id": prefix(name)}) == 0
             return len(relay.sent)
 
     assert run(main()) <= 4 + 4 + 1
@@ -512,7 +514,7 @@ def test_many_calls_outlast_failures_and_cancellations(make_cluster, fault):
             getattr(leader, fault)()
             results = await asyncio.gather(*tasks, return_exceptions=True)
             assert [result for result in results if isinstance(result, Exception)] == []
-            assert await db["once"].count({"n": {"ne": 1}}) == 0
+            assert await db["once"].count({"n": ne(1)}) == 0
 
     run(main())
 

@@ -14,7 +14,7 @@ from client import wait_until
 from pydantic import BaseModel
 from test_model_faults import changed, db, of, plain  # noqa: F401
 
-from coracle import Coracle, calls, increment, model_patches, values
+from coracle import Coracle, calls, gte, increment, model_patches, values
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -70,7 +70,7 @@ def test_a_long_import_into_a_serial_table_is_sent_once(plain, proxy):
 def test_a_live_list_keeps_its_order(plain):
     dice, expected = random.Random(1), {f"{n}": 0 for n in range(0, 1200, 2)}
     plain.add_all([{"id": id, "n": 0} for id in expected])
-    lists = plain.live({"n": {"gte": 0}})
+    lists = plain.live({"n": gte(0)})
     next(lists).clear()  # Each list is the caller's own.
     for n in range(1, 30):
         id = str(dice.randrange(12))
@@ -102,7 +102,7 @@ def test_a_lock_starts_its_threads_only_if_it_is_still_held(db, name, monkeypatc
 
 def test_a_live_list_gets_its_documents_from_its_poll(plain, proxy):
     with Coracle(proxy.url) as counted:
-        lists = counted[plain.name].live({"n": {"gte": 0}})
+        lists = counted[plain.name].live({"n": gte(0)})
         next(lists)
         for n in range(2):  # The first change also starts the poll.
             plain.put("a", {"n": n})

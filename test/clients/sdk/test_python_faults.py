@@ -16,7 +16,7 @@ from client import DEADLINE_S, LOOPBACK
 from test_cases import stored
 from test_python import Relay, ask, db, run, scripted  # noqa: F401
 
-from coracle import AsyncCoracle, Coracle, CoracleError, include, increment
+from coracle import AsyncCoracle, Coracle, CoracleError, eq, include, increment, is_in, ne, some
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -56,10 +56,10 @@ def test_converters_do_not_turn_a_change_into_fields(db, name):
 
 
 def test_a_change_that_excludes_no_id_is_refused(proxy, name):
-    things, slip = Coracle(proxy.url)[name], {"id": {"ne": ["a", "b"]}}
-    for each in (slip, {"$not": {"/id": {"eq": {"id": "a"}}}}, {"n": 1, "$or": [{"n": 2}, {"$not": {"$not": slip}}]}):
+    things, slip = Coracle(proxy.url)[name], {"id": ne(["a", "b"])}
+    for each in (slip, {"$not": {"/id": eq({"id": "a"})}}, {"n": 1, "$or": [{"n": 2}, {"$not": {"$not": slip}}]}):
         for call, *patch in ([things.delete_all], [things.patch_all, {"n": 0}], [things.claim, {"n": 0}]):
-            with pytest.raises((CoracleError, TypeError), match="notIn"):
+            with pytest.raises((CoracleError, TypeError), match="notIn|not_in"):
                 call(each, *patch)
     assert things.count(slip) == 0
 
@@ -72,7 +72,7 @@ def test_times_in_the_form_of_isoformat(cluster, name):
         db[name].add_all([{"id": "b", **document}])
         db.transaction(lambda tx: tx.patch(name, "c", {"at": at, "all": include(at)}, create=True))
         assert stored(cluster, name) == [{"id": id, "at": text, "all": [text]} for id in "abc"]
-        for each in ({"at": at}, {"all": {"eq": [at]}}, {"$and": [{"all": {"any": {"in": [at]}}}]}):
+        for each in ({"at": at}, {"all": eq([at])}, {"$and": [{"all": some(is_in([at]))}]}):
             assert db.transaction(lambda tx: tx.count(name, each)) == db[name].patch_all(each, {"n": increment()}) == 3
     with pytest.raises(TypeError, match="isoformat"):
         Coracle("unused:1", time_format="iso")

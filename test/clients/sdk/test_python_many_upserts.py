@@ -13,7 +13,7 @@ from pydantic import BaseModel, Field
 from test_model_faults import db, plain  # noqa: F401
 from test_python_tables import client, run  # noqa: F401
 
-from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, Serial, Unavailable, increment
+from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, Serial, Unavailable, gt, increment, ne
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -164,7 +164,7 @@ def test_only_a_write_of_one_of_the_keys_is_a_conflict(db, plain, code, conflict
             plain.upsert({"code": code}, create={}, update=COUNT)
 
     db.transaction(work)
-    assert len(runs) == 1 + conflicts and list(plain.list({"code": {"ne": "other"}}, sort="id")) == runs[-1]
+    assert len(runs) == 1 + conflicts and list(plain.list({"code": ne("other")}, sort="id")) == runs[-1]
 
 
 def test_each_upsert_of_a_transaction_has_its_own_error(cluster, plain):
@@ -300,7 +300,7 @@ def test_a_lost_response_repeats_no_upsert(plain, proxy):
 def test_the_replay_of_a_full_batch_has_all_results(plain, proxy, by):
     rows = [{"id": n + 1, "code": f"c{n}"} for n in range(200)]
     declare(plain).add_all(rows[::2])
-    proxy.once(COMMIT, lambda: plain.patch_all({"id": {"gt": 0}}, {"n": 9}))
+    proxy.once(COMMIT, lambda: plain.patch_all({"id": gt(0)}, {"n": 9}))
     with Coracle(proxy.url) as losing:
         assert [each["n"] for each in losing[plain.name].upsert_all(rows, by=by, update=COUNT)] == [1, 0] * 100
     assert plain.count({"n": 9}) == 200

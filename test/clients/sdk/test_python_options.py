@@ -17,10 +17,10 @@ from conftest import LOOPBACK, ROOT
 sys.path.append(str(ROOT / "sdk/python"))
 
 import coracle  # noqa: E402
-from coracle import AsyncCoracle, Coracle, increment, json_patch  # noqa: E402
+from coracle import AsyncCoracle, Coracle, increment, json_patch, ne, some  # noqa: E402
 
 # Programs only get these as results or use them as types, and their methods are Python's own.
-RESULTS = (tuple, dict, list, BaseException, coracle.Read, coracle.Periods)
+RESULTS = (tuple, dict, list, BaseException, coracle.Read, coracle.Periods, coracle.Operators)
 
 
 @pytest.fixture
@@ -96,8 +96,8 @@ OPERATIONS = [{"op": "replace", "path": "/role", "value": "admin"}]
     ("must be a number", lambda db: increment(None)),
     ("no create", lambda db: db["sales"].upsert({"day": 1}, update={"sold": increment(5)})),
     ("no create", lambda db: db.transaction(lambda tx: tx.upsert("sales", {"day": 1}, update={"sold": 5}))),
-    ("Use notIn", lambda db: db["files"].delete_all({"owner": {"ne": ["ada"]}})),
-    ("Use notIn", lambda db: db["files"].patch_all({"$or": [{"tags": {"any": {"by": {"ne": ["a"]}}}}]}, {"n": 1})),
+    ("Use not_in", lambda db: db["files"].delete_all({"owner": ne(["ada"])})),
+    ("Use not_in", lambda db: db["files"].patch_all({"$or": [{"tags": some({"by": ne(["a"])})}]}, {"n": 1})),
     ("cursor would show", lambda db: db["users"].paginate(sort="-salary", fields=["name"])),
     ("cursor would show", lambda db: db["users"].paginate(sort="pay", fields=["pay.grade"])),
 ])

@@ -12,7 +12,7 @@ from decimal import Decimal
 import pytest
 from test_python import run
 
-from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, Row, increment
+from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, Row, eq, gte, increment, is_in
 from coracle.turns import _Turn
 
 
@@ -26,12 +26,12 @@ def test_python_values_in_nested_filters(db, name):
     colour, key, things = enum.Enum("Colour", {"RED": "red"}).RED, uuid.uuid4(), db[name]
     values = {"colour": colour, "key": key, "day": date(2026, 6, 1), "price": Decimal("0.10000000000000000001")}
     things.add_all([{"id": "a", **values, "pair": (1, values["price"])}, {"id": "b", "price": 0.1}])
-    filters = [{field: {"in": {value}}} for field, value in values.items()]
-    for conditions in [values, *filters, {"pair": {"eq": (1, values["price"])}}]:
+    filters = [{field: is_in({value})} for field, value in values.items()]
+    for conditions in [values, *filters, {"pair": eq((1, values["price"]))}]:
         assert [found["id"] for found in things.list({"$and": (each for each in [conditions])})] == ["a"], conditions
 
     pair = [1, values["price"]]
-    found = things.list({"pair": {"eq": pair}})
+    found = things.list({"pair": eq(pair)})
     pair.clear()
     assert len(list(found)) == 1
 
@@ -94,7 +94,7 @@ def test_gathered_reads_share_a_request(db, proxy, name):
 
 def test_a_change_by_filter_chooses_again_if_its_match_was_written(db, cluster, name):
     def take(tx):
-        return tx.patch_all(name, {"n": {"gte": 1}}, {"n": increment(-1)})
+        return tx.patch_all(name, {"n": gte(1)}, {"n": increment(-1)})
 
     def drop(tx):
         return tx.delete_all(name, {"n": 2})

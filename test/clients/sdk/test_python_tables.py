@@ -15,7 +15,7 @@ from application_models import Article
 from client import wait_until
 from test_model_faults import db, plain  # noqa: F401
 
-from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, Unavailable
+from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, Unavailable, exists, is_null
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -153,7 +153,7 @@ def test_a_filling_continues_after_a_killed_leader(client: Any, run: Any, make_c
         wait_until("the table is stored", other["bills"].get_schema, every_s=0.001)
         leader.kill()
         assert filling.result()["table"]
-        assert other["bills"].count({"state": "open", "updated": {"exists": False}}) == size
+        assert other["bills"].count({"state": "open", "updated": exists(False)}) == size
     make_cluster.end(cluster)
 
 
@@ -232,7 +232,7 @@ def test_a_queue(limited: Any, run: Any, name: str, states: tuple[str, ...]) -> 
     run(jobs.patch("a", {"due": 0}))
     assert work(limited.queue(name, tries=2), run, 1) == [("a", 2)]
     for retry in (lambda: queue.retry("a"), queue.retry_all):
-        assert run(jobs.count({"state": "failed", "worker": None, "error": "ValueError: on purpose"})) == 1
+        assert run(jobs.count({"state": "failed", "worker": is_null(), "error": "ValueError: on purpose"})) == 1
         assert run(retry()) and run(jobs.get("a"))["error"] is None
         assert work(limited.queue(name, tries=1), run, 1) == [("a", 1)]
 

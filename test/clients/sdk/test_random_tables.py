@@ -18,6 +18,7 @@ from typing import Any
 
 import pytest
 from conftest import DRIVERS, Client
+from operators import op
 from test_cases import increment
 from test_ordered_writes import TIME
 from test_random_transactions import (  # noqa: F401
@@ -110,7 +111,7 @@ def draw_patch(r: random.Random, has_code: bool = True) -> Any:
 
 def draw_call(r: random.Random, ids: list[str], is_in_transaction: bool) -> Call:
     id = r.choice(ids)
-    where = r.choice([{"kind": r.choice("xxyz")}, {"n": {"gte": 10}}, {r.choice(TIMES): {"gte": draw_time(r)}}])
+    where = r.choice([{"kind": r.choice("xxyz")}, {"n": op.gte(10)}, {r.choice(TIMES): op.gte(draw_time(r))}])
     order, limit = {"sort": r.choice(["n", "-n", "starts", "-starts,n"])}, some(r, 0.6, limit=r.randint(1, 3))
     forged = some(r, 0.1, created=draw_time(r), updated=draw_time(r))
     calls = [
@@ -169,6 +170,8 @@ class Expression(str):
 def with_sql_times(value: Any) -> Any:
     if isinstance(value, dict):
         return {name: with_sql_times(each) for name, each in value.items()}
+    if isinstance(value, list):
+        return [with_sql_times(each) for each in value]
     if not isinstance(value, SpeltTime):
         return value
     if DATABASE == "sqlite":

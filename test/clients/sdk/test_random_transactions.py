@@ -18,6 +18,7 @@ from types import SimpleNamespace
 
 import pytest
 from conftest import Client
+from operators import op
 
 from client import wait_until
 from databases import postgres, sqlite  # noqa: F401
@@ -46,7 +47,7 @@ def draw_call(r):
     document = fields | some(0.7, price=r.randrange(3), link=r.choice(IDS)) | some(0.3, code=r.randrange(30))
     counter = {"$increment": [r.randint(-3, 3), some(0.1, min=0)]}
     patch = some(**document) | some(n=counter) | some(0.1, price=None, code=None) | some(0.1, **{"7": None})
-    where = r.choice([{"kind": fields["kind"]}, {"n": {"lt": fields["n"]}}, {"n": {"gte": fields["n"]}}])
+    where = r.choice([{"kind": fields["kind"]}, {"n": op.lt(fields["n"])}, {"n": op.gte(fields["n"])}])
     anywhere = r.choice([where, {}])
     expiry = r.choice([{}, {}, {"expires_in": DAY * r.randint(1, 9)} | some(renew=False)])
     order, part = some(0.8, sort=r.choice(["n", "-n", "kind,-price"])), some(only_fields=[r.choice(FIELDS[1:])])
@@ -136,7 +137,7 @@ def literal(value):
 def clauses(where, sort=None, limit=1000, offset=0, by=None):
     conditions = ["1 = 1"]
     for field, test in where.items():
-        ((operator, value),) = test.items() if isinstance(test, dict) else [("eq", test)]
+        [(operator, value)] = test["$operators"] if isinstance(test, dict) else [("eq", test)]
         conditions.append(f"{field} {dict(eq='=', lt='<', gte='>=')[operator]} {literal(value)}")
     keys = [*(sort.split(",") if sort else []), by or "id"]
     order = ", ".join(f"{key.lstrip('-')} {'DESC' if key[0] == '-' else 'ASC'} NULLS LAST" for key in keys)

@@ -4,6 +4,7 @@ import json
 
 import pytest
 from lines import import_lines
+from operators import op
 from test_cases import kind, methods_of
 
 DOCUMENTS = [
@@ -13,23 +14,23 @@ DOCUMENTS = [
     {"id": "c", "v": "true", "w": 0, "name": "carl", "tags": ["null"], "at": "2026-06-01"},
 ]
 FLAT = [
-    ({"id": 5}, "5"), ({"v": 150}, "5a"), ({"v": "150"}, "a"), ({"v": True}, "bc"), ({"v": {"ne": 150}}, "bc"),
-    ({"v": {"in": [150, "true"]}}, "5ac"), ({"v": {"notIn": [150, True]}}, ""), ({"at": {"gte": "2026"}}, "c"),
-    ({"v": {"gt": 149, "lt": 151}}, "5"), ({"at": {"prefix": 2026}}, "c"), ({"tags": {"contains": 1}}, "5a"),
-    ({"tags": {"notContains": 1}}, "bc"), ({"tags": {"containsAny": [1]}}, "5a"), ({"lines.*.p": 7}, "5"),
-    ({"/$not": 1}, "a"), ({"/$not": {"gt": 0}}, "a"), ({"a=b": 1}, "b"), ({"v": {"notIn": []}, "w": 0}, "c"),
-    ({"$or": [{"id": 5}, {"v": True}]}, "5bc"), ({"$or": []}, ""), ({"w": None}, "5b"), ({"w": {"eq": None}}, "5"),
-    ({"w": {"ne": None}}, "ac"), ({"$or": [{"w": None}, {"w": 0}]}, "5bc"), ({"tags.*": {"eq": None}}, "b"),
+    ({"id": 5}, "5"), ({"v": 150}, "5a"), ({"v": "150"}, "a"), ({"v": True}, "bc"), ({"v": op.ne(150)}, "bc"),
+    ({"v": op.is_in([150, "true"])}, "5ac"), ({"v": op.not_in([150, True])}, ""), ({"at": op.gte("2026")}, "c"),
+    ({"v": op.gt(149).lt(151)}, "5"), ({"at": op.prefix(2026)}, "c"), ({"tags": op.contains(1)}, "5a"),
+    ({"tags": op.not_contains(1)}, "bc"), ({"tags": op.contains_any([1])}, "5a"), ({"lines.*.p": 7}, "5"),
+    ({"/$not": 1}, "a"), ({"/$not": op.gt(0)}, "a"), ({"a=b": 1}, "b"), ({"v": op.not_in([]), "w": 0}, "c"),
+    ({"$or": [{"id": 5}, {"v": True}]}, "5bc"), ({"$or": []}, ""), ({"w": op.exists().is_null()}, "5"),
+    ({"w": op.is_not_null()}, "ac"), ({"$or": [{"w": op.is_null()}, {"w": 0}]}, "5bc"), ({"w": "null"}, "a"),
 ]
 NESTED = [
-    ({"$or": [{"v": 150, "w": None}, {"$not": {"w": {"exists": True}}}]}, "5b"),
+    ({"$or": [{"v": 150, "w": op.is_null()}, {"$not": {"w": op.exists()}}]}, "5b"),
     ({"$and": [{"$or": [{"v": 150}, {"v": True}]}, {"$or": [{"id": "a"}, {"id": "b"}]}]}, "ab"),
-    ({"w": {"isNull": True}}, "5b"), ({"name": {"eqCaseless": "Adam"}}, "ab"),
-    ({"name": {"inCaseless": ["BEA", 1]}}, "5"), ({"name": {"inCaseless": []}}, ""), ({"v": {"eqCaseless": 150}}, "a"),
-    ({"$or": [{"w": {"isNull": False}}, {"name": {"eqCaseless": "bea"}}]}, "5ac"), ({"tags.*": {"isNull": True}}, "b"),
-    ({"lines": {"any": {"p": "oar", "n": {"gt": 2}}}}, "a"), ({"tags": {"any": {"gt": 0, "lt": 2}}}, "5"),
-    ({"size": {"eq": {"y": 2, "x": 1}}}, "b"), ({"tags": {"eq": [1]}}, "5"), ({"tags": {"ne": ["1"]}}, "5bc"),
-    ({"v": {"eq": {"ne": 0}}}, ""),
+    ({"w": op.is_null()}, "5b"), ({"name": op.eq_caseless("Adam")}, "ab"),
+    ({"name": op.in_caseless(["BEA", 1])}, "5"), ({"name": op.in_caseless([])}, ""), ({"v": op.eq_caseless(150)}, "a"),
+    ({"$or": [{"w": op.is_not_null()}, {"name": op.eq_caseless("bea")}]}, "5ac"), ({"tags.*": op.is_null()}, "b"),
+    ({"lines": op.some({"p": "oar", "n": op.gt(2)})}, "a"), ({"tags": op.some(op.gt(0).lt(2))}, "5"),
+    ({"size": op.eq({"y": 2, "x": 1})}, "b"), ({"tags": op.eq([1])}, "5"), ({"tags": op.ne(["1"])}, "5bc"),
+    ({"v": op.eq({"ne": 0})}, ""), ({"tags": op.some(op.is_null())}, "b"), ({"tags": op.eq([None])}, "b"),
 ]
 
 
@@ -73,7 +74,7 @@ def test_not_negates_a_field_that_is_named_like_an_operator(connect, cluster, na
 def test_a_field_that_is_named_like_a_junction_needs_a_pointer(connect, cluster, name, key):
     fill(cluster.leader, name, [{"id": "a", key: 1}, {"id": "b", key: 2}])
     call, fail = methods_of(connect(), name)
-    for value in 1, None, "x", [{"id": "a"}] if key == "$not" else {"eq": 1}:
+    for value in 1, None, "x", [{"id": "a"}] if key == "$not" else {"eq": 1}, op.eq(1):
         for conditions in {key: value}, {"$or": [{key: value}]}:
             error = fail("delete_all", conditions)
             assert error["error"] == "misuse" and f'"/{key}"' in error["message"], conditions
@@ -87,7 +88,7 @@ def test_every_call_takes_a_nested_filter(connect, cluster, name):
     client, (conditions, _) = connect(), NESTED[0]
     call, _ = methods_of(client, name)
     assert call("count", conditions) == call("patch_all", conditions, {"n": 2}) == 2
-    assert call("patch_all", {"w": 0, "id": {"notIn": []}}, {}) == 1
+    assert call("patch_all", {"w": 0, "id": op.not_in([])}, {}) == 1
     assert call("groups", conditions, sum="n") == [{"group": {}, "count": 2, "sum": {"n": 4}}]
     assert ids(call("page", {}, sort="name", collation="caseless")[0]) == "ab5c"
     assert call("claim", conditions, {"n": 3}, sort="name", collation="caseless")[0]["id"] == "b"
@@ -103,12 +104,13 @@ def test_ten_thousand_ids(connect, cluster, name):
     fill(cluster.leader, name, [{"id": n if n % 2 else str(n), "n": n} for n in range(1100)])
     client = connect()
     call, fail = methods_of(client, name)
-    many = {"id": {"in": list(range(10, 10010))}}
+    numbers = list(range(10, 10010))
+    many = {"id": op.is_in(numbers)}
     assert [document["n"] for document in call("list", many, sort="-n", offset=1)] == list(range(1098, 9, -1))
     assert call("count", many) == call("groups", many, max="n")[0]["count"] == 1090
     assert call("claim", many, {"taken": True}, sort="n")[0]["n"] == 10
-    assert call("delete_all", {"id": {"notIn": many["id"]["in"]}}) == 10
-    assert kind(fail("count", {"id": {"in": list(range(10001))}})) == ("CoracleError", "invalid_parameter")
+    assert call("delete_all", {"id": op.not_in(numbers)}) == 10
+    assert kind(fail("count", {"id": op.is_in(list(range(10001)))})) == ("CoracleError", "invalid_parameter")
     assert "8 KiB" in client.begin("changes", name, many).error()["message"]
     assert client.begin("read", [["page", name, {}, {"limit": 1001}]]).error()["code"] == "result_too_large"
     client.begin("transact").event()

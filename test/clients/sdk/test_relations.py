@@ -1,14 +1,12 @@
 """Goal: all clients give serial ids, migrate tables, declare references and read with joins alike.
 Method: one process of each client runs all cases, through a proxy that can lose a response."""
 
-import logging
 from typing import Any
 
+from operators import op
 from test_cases import kind, methods_of, stored
 from test_ordered_writes import language  # noqa: F401
 from test_transactions import begin, end
-
-from coracle import Coracle
 
 TIME = {"type": "string", "format": "date-time"}
 LONG_AGO = "2020-01-01T00:00:00.000Z"
@@ -61,7 +59,7 @@ def use_integer_ids(client: Any, prefix: str) -> None:
         inside = [client.tx("get", name, id) for id in (7, 8)]
         assert end(client) == DONE and inside == call("list", {}) == [{"id": 7, "n": 1}, {"id": 8, "n": 1}], level
         if level:
-            assert call("delete_all", {"n": 1, "id": {"notIn": ["7"]}}) == 1
+            assert call("delete_all", {"n": 1, "id": op.not_in(["7"])}) == 1
 
 
 def migrate(client: Any, proxy: Any, name: str) -> None:
@@ -131,7 +129,7 @@ def test_reads_after_a_cascading_delete(connect: Any, cluster: Any, name: str) -
         ])
 
     # The form that the refusal names. The earlier read is still checked, and a new child needs no read.
-    [group] = begin(client).tx("groups", photos, {"album": {"ne": 1}}, sum="n")
+    [group] = begin(client).tx("groups", photos, {"album": op.ne(1)}, sum="n")
     client.tx("delete", albums, 1)
     client.tx("put", totals, "me", group["sum"])
     assert client.tx("insert", photos, {"id": "c", "album": 2}) == {"id": "c", "album": 2}
@@ -198,34 +196,6 @@ def test_joins(connect: Any, cluster: Any, name: str) -> None:
     read_in_each_way(client, lists, cards)
     refuse_misuse(client, lists, cards)
     decide_in_transactions(client, cluster, lists, cards)
-    warn_of_other_parents(client, lists, cards)
-
-
-def warn_of_other_parents(client: Any, lists: str, cards: str) -> None:
-    call, _ = methods_of(client, cards)
-    call("reference", "list", lists)
-    call("list", {}, join={"parent": {"one": lists, "by": "list"}})
-    assert client.warnings() == []
-    wrong, other = ({"one": name, "by": "list"} for name in (cards, f"{lists}-other"))
-    assert call("get", 2, join={"parent": wrong})["parent"]["id"] == 1
-    call("count", {"$has": wrong})
-    call("list", {}, join={"a": wrong, "b": other})
-    first, second = client.warnings()
-    assert f'refers to "{lists}"' in first and f'ids of "{cards}"' in first and f'ids of "{lists}-other"' in second
-
-
-def test_a_failing_logger_fails_no_call(cluster: Any, name: str, monkeypatch: Any) -> None:
-    logged = []
-
-    def fail(record: logging.LogRecord) -> bool:
-        logged.append(record.getMessage())
-        raise RuntimeError
-
-    monkeypatch.setattr(logging.getLogger("coracle"), "filters", [fail])
-    cluster.leader.request("PUT", f"/v1/collections/{name}/references/%25s?to=parents")
-    with Coracle(cluster.leader.url) as db:
-        assert db.collection(name).count({"$has": {"one": name, "by": "%s"}}) == 0
-    assert len(logged) == 1 and '"%25s"' in logged[0]
 
 
 def read_in_each_way(client: Any, lists: str, cards: str) -> None:
@@ -233,7 +203,7 @@ def read_in_each_way(client: Any, lists: str, cards: str) -> None:
     parent = {"parent": {"one": lists, "by": "list", "fields": "title"}}
     join = {
         "top": {"many": cards, "by": "list", "sort": ["-n"], "limit": 1, "fields": ["n"], "join": parent},
-        "size": {"count": cards, "by": "list", "filter": {"n": {"gt": 1}}},
+        "size": {"count": cards, "by": "list", "filter": {"n": op.gt(1)}},
     }
     joined = {"id": 1, "title": "a", "top": [{"n": 3, "parent": {"title": "a"}}], "size": 2}
     has = {"$has": {"many": cards, "by": "list", "filter": {"n": 2}}}

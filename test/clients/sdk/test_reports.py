@@ -7,11 +7,12 @@ from typing import Any, Optional
 
 import pytest
 from pydantic import BaseModel, Field
+from operators import op
 from test_cases import methods_of
 from test_python_tables import client, run  # noqa: F401
 from test_transactions import begin, end
 
-from coracle import Coracle
+from coracle import Coracle, is_in, ne_field
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -44,15 +45,15 @@ def test_reports(connect: Any, cluster: Any, name: str) -> None:
 
 def read_lists(client: Any, invoices: str, added: Any) -> None:
     call, _ = methods_of(client, invoices)
-    first, is_open = {**INVOICES[0], "customer": CUSTOMERS[0], "owed": 0.2}, {"owed": {"gt": 0}}
+    first, is_open = {**INVOICES[0], "customer": CUSTOMERS[0], "owed": 0.2}, {"owed": op.gt(0)}
     assert call("get", 1, **added) == call("first", {"customer.name": "Zoe"}, sort="owed", **added) == first
     assert call("get", 9, **added) is None and call("get", 1, where={"paid": 0}, **added) is None
     assert call("list", {"owed": 7}, compute=OWED, fields="id") == [{"id": 3, "owed": 7}]
     assert ids(call("list", is_open, sort=["customer.name", "-owed"], **added)) == [3, 1, 4]
-    assert call("count", {"$or": [{"owed": 0}, {"customer": None}]}, **added) == 2
+    assert call("count", {"$or": [{"owed": 0}, {"customer": op.is_null()}]}, **added) == 2
     assert call("explain", is_open, **added)["returned"] == 3
-    assert ids(call("list", {"paid": {"ltField": "total"}})) == [1, 4]
-    assert ids(call("list", {"$not": {"owed": {"neField": "total"}}}, compute=OWED)) == [3, 4]
+    assert ids(call("list", {"paid": op.lt_field("total")})) == [1, 4]
+    assert ids(call("list", {"$not": {"owed": op.ne_field("total")}}, compute=OWED)) == [3, 4]
 
     paging = {"sort": ["customer.name", "-owed"], "fields": "id", "limit": 2, **added}
     page = call("paginate", {}, **paging)
@@ -66,7 +67,7 @@ def read_groups(client: Any, invoices: str, added: Any) -> None:
     options = {"by": "customer.name", "sum": "owed", "sort": "-sum.owed", **added}
     zoe = {"group": {"customer.name": "Zoe"}, "count": 2, "sum": {"owed": 7.2}}
     assert [each["sum"]["owed"] for each in call("groups", {}, **options)] == [7.2, 1, 0]
-    for having in ({"sum.owed": {"gt": 1}}, {"count": 2}, {"customer.name": "Zoe"}, {"$not": {"count": {"in": [1]}}}):
+    for having in ({"sum.owed": op.gt(1)}, {"count": 2}, {"customer.name": "Zoe"}, {"$not": {"count": op.is_in([1])}}):
         assert call("groups", {}, having=having, **options) == [zoe]
     assert client.read([["groups", invoices, {}, {"having": {"count": 2}, **options}]]) == [[zoe]]
     assert call("groups", {}, by="to", having={"count": 2}) == [{"group": {"to": 1}, "count": 2}]
@@ -77,7 +78,7 @@ def read_groups(client: Any, invoices: str, added: Any) -> None:
 def total_children(client: Any, customers: str, invoices: str) -> None:
     call, _ = methods_of(client, customers)
     join = {kind: {kind: invoices, "by": "to", "of": "total"} for kind in ("sum", "avg", "min", "max")}
-    join["open"] = {"sum": invoices, "by": "to", "of": "total", "filter": {"paid": {"neField": "total"}}}
+    join["open"] = {"sum": invoices, "by": "to", "of": "total", "filter": {"paid": op.ne_field("total")}}
     assert call("list", {}, join=join, fields="id", sort="-sum") == [
         {"id": 1, "sum": 7.3, "avg": 3.65, "min": 0.3, "max": 7, "open": 7.3},
         {"id": 2, "sum": 5, "avg": 5, "min": 5, "max": 5, "open": 0},
@@ -98,7 +99,7 @@ def refuse_misuse(client: Any, invoices: str, added: Any) -> None:
     assert "having" in fail("list", {}, having={"count": 1})["message"]
     assert "having" in fail("groups", {}, by="to", having="count > 1")["message"]
     assert "compute" in fail("list", {}, compute="total - paid")["message"]
-    assert "ltField" in fail("delete_all", {"paid": {"ltField": 5}})["message"]
+    assert "ltField" in fail("delete_all", {"paid": op.lt_field(5)})["message"]
     assert "divide" in fail("list", {}, compute={"half": {"divide": ["total", 2]}})["message"]
     assert call("list", {}) == INVOICES
 
@@ -153,7 +154,7 @@ def test_the_model_of_the_parent_checks_its_paths(cluster: Any, name: str, clien
     assert run(invoices.first({}, compute=twice, fields="total", into=DoubledInvoice)).twice == 4
     for call in (
         lambda: invoices.count({"c.full_name": "Ada"}, join=join),
-        lambda: invoices.count({"total": {"neField": "c.full_name"}}, join=join),
+        lambda: invoices.count({"total": ne_field("c.full_name")}, join=join),
         lambda: invoices.page(sort="c.full_name", join=join),
         lambda: invoices.groups(by="c.full_name", join=join),
         lambda: invoices.page(join={"last": {"max": customers, "by": "pin", "of": "full_name"}}),
@@ -179,7 +180,7 @@ def test_the_table_of_the_parent_decides_on_microseconds(cluster: Any, name: str
     plain[name].add({"to": "a", "at": moment})
 
     invoices, join = client(cluster.leader.url)[name], {"c": {"one": f"{name}-c", "by": "to"}}
-    assert run(invoices.count({"at": moment, "$or": [{"c.since": {"in": {moment}}}]}, join=join)) == 1
+    assert run(invoices.count({"at": moment, "$or": [{"c.since": is_in({moment})}]}, join=join)) == 1
     assert len(run(invoices.groups(max="c.since", having={"max.c.since": moment}, join=join))) == 1
     [group] = run(invoices.groups(by="c.since", buckets=[moment, moment.replace(year=2027)], join=join))
     assert group["group"] == {"c.since": "2026-03-01T00:00:00.123456Z"}

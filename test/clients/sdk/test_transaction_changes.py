@@ -3,12 +3,13 @@
 import asyncio
 
 import pytest
+from operators import op
 from test_cases import increment, kind, stored
 from test_python import run
 from test_reads import fill
 from test_transactions import begin, end
 
-from coracle import AsyncCoracle
+from coracle import AsyncCoracle, lt
 
 
 def test_a_new_match_makes_it_run_again(connect, cluster, name):
@@ -26,16 +27,16 @@ def test_a_new_match_makes_it_run_again(connect, cluster, name):
 def test_the_limit_counts_all_writes(connect, cluster, name):
     fill(cluster.leader, name, [{"id": f"{n:04}", "n": n} for n in range(1001)])
     client = connect()
-    error = begin(client).begin("tx", "delete_all", name, {"n": {"gte": 0}}).error()
+    error = begin(client).begin("tx", "delete_all", name, {"n": op.gte(0)}).error()
     assert error["code"] == "transaction_too_large" and "error" in end(client)
 
     begin(client).tx("put", f"{name}-log", "a", {})
-    assert client.begin("tx", "delete_all", name, {"n": {"gte": 1}}).error()["code"] == "transaction_too_large"
+    assert client.begin("tx", "delete_all", name, {"n": op.gte(1)}).error()["code"] == "transaction_too_large"
     assert "error" in end(client), "although the function has caught the error"
     assert (client.collection(name, "count", {}), stored(cluster, f"{name}-log")) == (1001, [])
 
     options = {"sort": "-n", "limit": 1000, "expires_in": 3600}
-    assert begin(client).tx("patch_all", name, {"n": {"gte": 0}}, {"n": increment(5)}, **options) == 1000
+    assert begin(client).tx("patch_all", name, {"n": op.gte(0)}, {"n": increment(5)}, **options) == 1000
     assert end(client) == {"result": None}
     rows = cluster.leader.get(f"/v1/collections/{name}?limit=2&with=expires_in").json()
     assert [(row["document"]["n"], bool(row.get("expires_in"))) for row in rows] == [(0, False), (6, True)]
@@ -45,8 +46,8 @@ def test_it_has_the_guards_of_a_change_by_filter(connect, cluster, name):
     documents = [{"id": "a", "price": "19.90", "stock": {"left": 1}}]
     fill(cluster.leader, name, documents)
     client = connect()
-    filters = [{}, {"id": {"notIn": []}}, {"$or": [{}, {"id": "b"}]}, {"id": {"ne": ["a"]}}]
-    filters += [{"stock": {"ne": 5}}, {"price": {"contains": ""}}]
+    filters = [{}, {"id": op.not_in([])}, {"$or": [{}, {"id": "b"}]}, {"id": op.ne(["a"])}]
+    filters += [{"stock": op.ne(5)}, {"price": op.contains("")}]
     calls = [(["delete_all", each], {}) for each in filters]
     calls += [(["delete_all", {"id": "a"}], options) for options in ({"q": " "}, {"offset": 1})]
     calls.append((["patch_all", {"id": "a"}, {"stock.left": increment(1)}], {}))
@@ -70,6 +71,6 @@ def test_asyncio_notices_a_missing_await_and_reads_1000_documents(cluster, name)
             async with db.transaction() as tx:
                 for document in await asyncio.gather(*(tx.get(name, n) for n in range(1000))):
                     tx.patch(name, document["id"], {"n": -1 - document["n"]})
-            assert await db[name].count({"n": {"lt": 0}}) == 1000
+            assert await db[name].count({"n": lt(0)}) == 1000
 
     run(main())

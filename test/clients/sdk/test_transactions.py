@@ -4,6 +4,7 @@ in each run of the function, so that the test can write in between."""
 import json
 import random
 
+from operators import op
 from test_cases import increment, kind, methods_of, stored
 from test_reads import fill
 
@@ -29,7 +30,7 @@ def test_each_kind_of_read_is_checked(connect, cluster, name):
     fill(cluster.leader, name, ACCOUNTS)
     client = connect()
     call, _ = methods_of(client, name)
-    rich = {"n": {"gt": 50}}
+    rich = {"n": op.gt(50)}
     for read, options, write in (
         (["get", name, "a"], {}, ["patch", "a", {"n": 61}]),
         (["get", name, "new"], {}, ["put", "new", {"n": 0, "owner": "b"}]),

@@ -4,6 +4,7 @@ with a message that names the cause, and a proxy must see no request. Another ha
 import json
 
 from client import document_path
+from operators import op, trusted
 from test_cases import UNDEFINED, increment, stored
 
 NAN, INFINITY, PROMISE, SET = {"$nan": True}, {"$infinity": True}, {"$promise": {"n": 1}}, {"$set": ["n"]}
@@ -87,21 +88,19 @@ REFUSED = [
         Call("patch", "a", {"tags": {"$excludeEach": ["x", "y"]}}).names("one value"),
     ),
     # Filters
-    *(Call("delete_all", {"at": {operator: wrong}}).names(operator)
-      for operator in ("lt", "lte", "gt", "gte", "prefix", "startsWith", "endsWith") for wrong in (None, False)),
-    *(Call("delete_all", {"text": {operator: None}}).names(operator) for operator in ("contains", "notContains")),
-    Call("delete_all", {"text": {"containsAny": ["x", None]}}).names("containsAny"),
-    Call("delete_all", {"$or": [{"n": 9}, {"at": {"lt": None}}]}).names("lt"),
-    *(Call("delete_all", {"nick": {"exists": wrong}}).names("exists") for wrong in (None, 0, "false")),
-    Call("count", {"user": {"in": "bob"}}).names("list"),
-    Call("delete_all", {"n": {"eq:or": 1}}).names("operator"),
-    *(Call(method, {"at": {"lt": None}}).names("lt") for method in ("list", "count", "page", "changes")),
+    *(Call("delete_all", {"at": getattr(op, function)(False)}).names(function)
+      for function in ("lt", "lte", "gt", "gte", "prefix", "starts_with", "ends_with")),
+    Call("delete_all", {"$or": [{"n": 9}, {"at": op.lt(None)}]}).names("is_null"),
+    *(Call("delete_all", {"nick": op.exists(wrong)}).names("exists") for wrong in (None, 0, "false")),
+    Call("count", {"user": op.is_in("bob")}).names("list"),
+    Call("delete_all", trusted({"n": {"eq:or": 1}})).names("operator"),
+    *(Call(method, {"at": op.lt(None)}).names("is_null") for method in ("list", "count", "page", "changes")),
     *(Call("delete_all", wrong).names("filter") for wrong in ("a", ["a"], PROMISE, {"n": PROMISE})),
     *js(
-        Call("delete_all", {"at": {"lt": BAD_DATE}}).names("invalid Date"),
-        Call("delete_all", {"at": {"gt": {"$date": "+010000-01-01T00:00:00Z"}}}).names("9999"),
+        Call("delete_all", {"at": op.lt(BAD_DATE)}).names("invalid Date"),
+        Call("delete_all", {"at": op.gt({"$date": "+010000-01-01T00:00:00Z"})}).names("9999"),
         Call("delete_all", {"$symbol": ADA}).names("symbol"),
-        Call("delete_all", {"n": {"$symbol": {"gt": 0}}}).names("symbol"),
+        Call("delete_all", trusted({"n": {"$symbol": {"gt": 0}}})).names("symbol"),
     ),
     # The values of options
     *(Call(method, "a", {}, expires_in=wrong).names("expires_in")
@@ -173,12 +172,10 @@ REFUSED = [
 ]
 
 UNDERSTOOD = [
-    Call("count", {"nick": None}).gives(2),
-    Call("count", {"nick": {"eq": None}}).gives(1),
-    Call("count", {"nick": {"in": [None, "x"]}}).gives(1),
-    Call("count", {"nick": {"in": [None, "null"]}}).gives(2),
-    Call("count", {"n": {"in": {"$set": [1, 3]}}}).gives(2),
-    Call("count", {"at": {"prefix": 2026}}).gives(1),
+    Call("count", {"nick": "null"}).gives(1),
+    Call("count", {"nick": op.is_in(["null", "x"])}).gives(1),
+    Call("count", {"n": op.is_in({"$set": [1, 3]})}).gives(2),
+    Call("count", {"at": op.prefix(2026)}).gives(1),
     Call("count", {"at": {"$time": "2026-06-01T21:00:00+09:00"}}).gives(1),
     Call("count", {"user": {"$enum": "bob"}}).gives(1),
     Call("get", {"$enum": "c"}).gives(DOCUMENTS[2]),
@@ -188,13 +185,13 @@ UNDERSTOOD = [
     Call("patch", "z", {}, create=1).leaves("abcz"),
     Call("delete_all", ADA, q="spam ").leaves("bc"),
     Call("delete_all", ADA, q="ada", search="text").leaves("abc"),
-    Call("delete_all", {"at": {"lt": {"$time": "2026-06-01T20:00:00+09:00"}}}).leaves("abc"),
+    Call("delete_all", {"at": op.lt({"$time": "2026-06-01T20:00:00+09:00"})}).leaves("abc"),
     Call("patch_all", ADA, {"n": 0}, q="ham").gives(1),
     Call("patch", "b", {"address": {"$instance": {"city": "Bergen"}}, "n": increment(1)}).gives(
         {**DOCUMENTS[1], "n": 3, "address": {"city": "Bergen", "zip": "0150"}}),
     Call("patch", "c", {"hits": {"example.com": increment(1)}}).gives({**DOCUMENTS[2], "hits": {"example.com": 2}}),
     *js(
-        Call("count", {"at": {"gte": {"$zoned": "2026-06-01T21:00:00+09:00"}}}).gives(1),
+        Call("count", {"at": op.gte({"$zoned": "2026-06-01T21:00:00+09:00"})}).gives(1),
         Call("get", "c", signal=None).gives(DOCUMENTS[2]),
         Call("put", "a", {}, expires_in=60).gives({"id": "a"}),
         Call("delete_all", ADA, sort="-n", limit=1, collation=UNDEFINED).leaves("ac"),

@@ -1,9 +1,10 @@
 """Goal: in all clients, a document that does not match the option `where` counts as missing."""
 
+from operators import op
 from test_cases import kind, methods_of, stored
 
 MINE, OTHER = {"tenant": 1}, {"tenant": 2}
-IN_JSON = {"$not": {"tenant": {"ne": 1}}}
+IN_JSON = {"$not": {"tenant": op.ne(1)}}
 
 
 def test_calls_for_one_document(connect, cluster, name):

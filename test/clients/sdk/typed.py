@@ -8,7 +8,8 @@ from typing import TypedDict
 from coracle import (
     AsyncCoracle, AsyncJob, AsyncTransaction, Conflict, Coracle, Document, Job, Page, Row, T, Transaction, increment,
 )
-from coracle import CreatedAt, json_patch, json_schema
+from coracle import CreatedAt, Filter, json_patch, json_schema
+from coracle import eq, eq_caseless, gt, gte, is_in, is_not_null, some, trusted_filter
 
 
 class Ticket(TypedDict, total=False):
@@ -24,7 +25,7 @@ ticket = tickets.add({"subject": "Help"})
 tickets.patch(ticket["id"], {"replies": increment(1)})
 tickets.patch(ticket["id"], json_patch([{"op": "remove", "path": "/replies"}]))
 tickets.patch(ticket["id"], [{"op": "remove", "path": "/replies"}])  # type: ignore
-subjects: list[str] = [found["subject"] for found in tickets.list({"replies": {"gt": 0}}, sort="-replies")]
+subjects: list[str] = [found["subject"] for found in tickets.list({"replies": gt(0)}, sort="-replies")]
 try:
     with db.lock("scheduler", seconds=30) as lock, db.transaction() as tx:
         tx.holding(lock)
@@ -48,7 +49,7 @@ async def send_later(job: AsyncJob) -> None:
 
 
 def count_replies(tx: Transaction) -> int:
-    same: list[Ticket] = tx.list(tickets, {"subject": {"eqCaseless": "help"}})
+    same: list[Ticket] = tx.list(tickets, {"subject": eq_caseless("help")})
     print(tx.get(tickets, 17)["subject"])  # type: ignore
     print(tx.list(tickets, expand={"user": "users"})[0].document["subjcet"])  # type: ignore
     tx.patch(tickets, 17, {"replies": len(same)})
@@ -69,6 +70,25 @@ rows, total, user = db.read(lambda view: (
     view.page(tickets, expand={"user": "users"}), view.count(tickets), view.get("users", "ada"),
 ))
 counts: list[int] = db.read(lambda view: [view.count(name) for name in ("tickets", "users")])
+
+busy: Filter = {"replies": gte(10).lt(20), "state": is_in(["open", "paid"]), "subject": "Help", "user": is_not_null()}
+tickets.count({"$or": [busy, {"user": 7}], "$not": {"user": eq(8)}, "size": eq({"x": None})})
+tickets.count({"$not": busy})
+tickets.count({"n": 1, "$has": {"many": "replies", "by": "ticket", "filter": {"n": gt(1)}}})
+tickets.count({"lines": some({"sku": "oar", "n": gt(1)}), "tags": some({"$or": [gt(5), eq(1)]}), "sizes": some(gt(5))})
+tickets.count(trusted_filter({"replies": {"gt": 0}}))
+tickets.count({"replies": {"gt": 0}})  # type: ignore
+tickets.count({"$or": [{"replies": {"gt": 0}}]})  # type: ignore
+tickets.count({"$not": {"replies": {"gt": 0}}})  # type: ignore
+tickets.count({"$has": {"many": "replies", "by": "ticket", "filter": {"n": {"gt": 1}}}})  # type: ignore
+tickets.count({"lines": some({"n": {"gt": 1}})})  # type: ignore
+tickets.count({"state": {"in": ["open"]}})  # type: ignore
+tickets.count({"state": ["open", "paid"]})  # type: ignore
+tickets.count({"user": None})  # type: ignore
+tickets.count({"user": eq(None)})  # type: ignore
+tickets.count({"user": is_in([1, None])})  # type: ignore
+tickets.get(17, where={"user": {"ne": 1}})  # type: ignore
+tickets.groups(by="user", having={"count": {"gt": 1}})  # type: ignore
 
 tickets.add({"subjcet": "Help"})  # type: ignore
 tickets.add({"subject": 5})  # type: ignore
@@ -106,7 +126,7 @@ def owners(tx: Transaction) -> list[Owned]:
 owned: list[Owned] = tickets.page(join=owner, into=Owned).documents
 owned = tickets.page(compute={"owed": {"minus": ["billed", {"ifNull": ["paid", 0]}]}}, into=Owned).documents
 print(next(tickets.list(compute={"twice": {"times": ["billed", 2]}}))["twice"], tickets.count(join=owner) + 1)
-print(tickets.groups(join=owner, by="owner.name", having={"count": {"gt": 1}})[0]["count"])
+print(tickets.groups(join=owner, by="owner.name", having={"count": gt(1)})[0]["count"])
 tickets.list(compute="billed * 2")  # type: ignore
 tickets.list(having={"count": 1})  # type: ignore
 
@@ -140,7 +160,7 @@ class User:
 
 users = db.collection("users", model=User)
 ada: User = users.add(User("Ada"))
-some = [users.first({"name": "Ada"}), *users.get_many([1, 2]), *users.paginate(cursor=users.paginate().next).documents]
+several = [users.first({"name": "Ada"}), *users.get_many([1, 2]), *users.paginate(cursor=users.paginate().next).documents]
 best: User = users.page(match="ada", words="typing", with_score=True).documents[0].document
 score: float = db.read(lambda view: [view.page(users, match="ada", with_score=True)])[0].documents[0].score
 newest: list[User] = next(users.live(window={"sort": "name", "limit": 10}))

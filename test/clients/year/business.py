@@ -87,11 +87,11 @@ def without_orders(by: str) -> Step:
 
 
 def demand(product: str, by: str) -> Step:
-    """Reports a product's lines by the status of their orders, with a sum over fields of both tables."""
+    """Reports a product's lines by the status of their orders, with a sum over fields of both tables. The clerks
+    leave out each group of one line."""
     options = {
         "join": {"ticket": {"one": "orders", "by": "order_id"}}, "by": "ticket.status", "sum": "weight",
-        "compute": {"weight": {"times": ["quantity", f"ticket.{by}"]}}, "having": {"count": {"gt": 1}},
-        "sort": "ticket.status",
+        "compute": {"weight": {"times": ["quantity", f"ticket.{by}"]}}, "sort": "ticket.status",
     }
     return Step("groups", "lines", values={"product": product}, options=options, sql=f"""
         SELECT json_object('group', json_object('ticket.status', status), 'count', count(*),

@@ -1,9 +1,10 @@
 // Carries out the task on each input line with the JavaScript client, and prints its outcome. See business.py.
 
 import { createInterface } from 'node:readline';
-import { Coracle, CoracleError, increment } from '../../../sdk/js/coracle.js';
+import { Coracle, CoracleError, gt, gte, increment } from '../../../sdk/js/coracle.js';
 
 const db = new Coracle(process.argv.slice(2), { retrySeconds: 120 });
+const having = { count: gt(1) };
 
 const upsertOptions = ({ create, counter }) => ({ create, update: { [counter]: increment(1) } });
 
@@ -14,7 +15,7 @@ async function inTransaction(tx, steps) {
     const row = JSON.parse(JSON.stringify(values), (_, value) => (value === '$new' ? firstId : value));
     let result = null;
     if (call === 'list') result = await tx.list(table, values, options);
-    else if (call === 'groups') result = await tx.groups(table, values, options);
+    else if (call === 'groups') result = await tx.groups(table, values, { ...options, having });
     else if (call === 'patch') tx.patch(table, id, row, options);
     else if (call === 'delete') tx.delete(table, id);
     else if (call === 'upsert') {
@@ -32,11 +33,13 @@ async function inTransaction(tx, steps) {
 async function alone({ call, table, id, values, options }) {
   const collection = db.collection(table);
   if (call === 'list') return collection.list(values, options).toArray();
-  if (call === 'groups') return collection.groups(values, options);
+  if (call === 'groups') return collection.groups(values, { ...options, having });
   if (call === 'insert') return (await collection.add(values)).id;
   if (call === 'upsert') return collection.upsert(values, upsertOptions(options));
   if (call === 'patch') return (await collection.patch(id, values, options)).id;
-  if (call === 'patchAll') return collection.patchAll(values, { [options.counter]: increment(options.by) });
+  if (call === 'patchAll') {
+    return collection.patchAll({ [options.counter]: gte(0) }, { [options.counter]: increment(options.by) });
+  }
   if (call === 'sync') return (await collection.addAll(values.rows, options)).length;
   return collection.delete(id, options);
 }

@@ -4,9 +4,10 @@ import json
 import sys
 from typing import Any
 
-from coracle import Coracle, CoracleError, increment
+from coracle import Coracle, CoracleError, gt, gte, increment
 
 db = Coracle(sys.argv[1:], retry_seconds=120)
+SEVERAL = {"count": gt(1)}
 
 
 def upsert_options(step: dict[str, Any]) -> dict[str, Any]:
@@ -21,7 +22,7 @@ def in_transaction(tx: Any, steps: list[dict[str, Any]]) -> list[Any]:
         if step["call"] == "list":
             result = tx.list(step["table"], step["values"], **step["options"])
         elif step["call"] == "groups":
-            result = tx.groups(step["table"], step["values"], **step["options"])
+            result = tx.groups(step["table"], step["values"], having=SEVERAL, **step["options"])
         elif step["call"] == "patch":
             tx.patch(step["table"], step["id"], row, **step["options"])
         elif step["call"] == "upsert":
@@ -41,7 +42,7 @@ def alone(step: dict[str, Any]) -> Any:
     if call == "list":
         return list(table.list(values, **options))
     if call == "groups":
-        return table.groups(values, **options)
+        return table.groups(values, having=SEVERAL, **options)
     if call == "insert":
         return table.add(values)["id"]
     if call == "upsert":
@@ -49,7 +50,7 @@ def alone(step: dict[str, Any]) -> Any:
     if call == "patch":
         return table.patch(step["id"], values, **options)["id"]
     if call == "patchAll":
-        return table.patch_all(values, {options["counter"]: increment(options["by"])})
+        return table.patch_all({options["counter"]: gte(0)}, {options["counter"]: increment(options["by"])})
     if call == "sync":
         return len(table.add_all(values["rows"], **options))
     return table.delete(step["id"], **options)

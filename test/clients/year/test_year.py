@@ -229,7 +229,7 @@ class Year:
     def raise_prices(self) -> None:
         """Each price rises once, also if the bulk update continues under another leader."""
         business, rise = self.business, 7
-        step = Step("patchAll", "articles", values={"cents": {"gte": 0}}, options={"counter": "cents", "by": rise})
+        step = Step("patchAll", "articles", options={"counter": "cents", "by": rise})
         for _ in self.until_counted("faults during patchAll"):
             business.price_rise = rise
             with self.serving():

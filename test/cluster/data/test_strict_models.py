@@ -13,7 +13,9 @@ import pytest
 
 sys.path.append(str(Path(__file__).resolve().parents[3] / "sdk/python"))
 
-from coracle import Coracle, CoracleError, Periods, increment  # noqa: E402
+from coracle import (  # noqa: E402
+    Coracle, CoracleError, Periods, eq, gte, increment, is_in, is_null, lte, ne, not_contains, some,
+)
 
 pydantic = pytest.importorskip("pydantic")
 IS_OLD = pydantic.VERSION < "2"
@@ -65,19 +67,24 @@ def orders():
 
 
 def filters_for(path, value):
-    yield from ({path: {"eq": value}}, {"$not": {path: {"ne": value}}})
+    if value is None:
+        yield {path: is_null()}
+        return
+    yield from ({path: eq(value)}, {"$not": {path: ne(value)}})
     if isinstance(value, dict):
         for name, part in value.items():
             yield from filters_for(f"{path}/{name}", part)
     elif isinstance(value, list):
         for number, part in enumerate(value):
             yield from (*filters_for(f"{path}/{number}", part), *filters_for(f"{path}/*", part))
-            if not isinstance(part, (dict, list)):
-                yield from ({path: {"any": {"eq": part}}}, {"$not": {path: {"notContains": part}}})
+            if part is None:
+                yield {path: some(is_null())}
+            elif not isinstance(part, (dict, list)):
+                yield from ({path: some(eq(part))}, {"$not": {path: not_contains(part)}})
     else:
-        yield {path: {"in": [value]}}
-        if value is not None and not isinstance(value, bool):
-            yield from ({path: {"lte": value}}, {"$and": [{path: {"gte": value}}]})
+        yield {path: is_in([value])}
+        if not isinstance(value, bool):
+            yield from ({path: lte(value)}, {"$and": [{path: gte(value)}]})
         if str(value).endswith("Z"):
             yield from ({path: AT}, {path: AT.isoformat()})
 
