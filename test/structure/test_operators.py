@@ -9,6 +9,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "sdk/python"))
 
+import coracle  # noqa: E402
 from coracle import filters  # noqa: E402
 
 ROWS = dict(re.findall(r'\{"(\w+)", (OPERATOR_.*?)\}', (ROOT / "src/data/filter/operators.c").read_text(), re.S))
@@ -29,30 +30,42 @@ def words(pattern, text):
 
 
 def javascript_list(name):
-    items = part_of("sdk/js/src/filter.js", f"const {name} = [", "]")
-    return words(r"'(\w+)'", items).union(*map(javascript_list, words(r"\.\.\.(\w+)", items)))
+    path = "sdk/js/src/operators.js" if name == "TAKES_LIST" else "sdk/js/src/filter.js"
+    return words(r"'(\w+)'", part_of(path, f"const {name} = [", "]"))
 
 
 ALL = set(ROWS)
 IN_URL = ALL - having("TAKES_FILTER")
+FUNCTIONS = ALL - {"in", "any"} | {"isIn", "some", "isNotNull"}
 
 
 class Operators(unittest.TestCase):
     def test_clients(self):
         for javascript, python, names in (
-            ("OPERATORS", filters._OPERATORS, ALL),
             ("TAKES_LIST", filters._LIST_OPERATORS, having("OP_LIST")),
             ("TAKES_BOOLEAN", filters._BOOLEAN_OPERATORS, having("TAKES_BOOLEAN")),
             ("TAKES_TEXT", filters._TEXT_OPERATORS, having("TAKES_STRING")),
             ("COMPARES", filters._ORDER_OPERATORS, having("TAKES_ORDERED")),
-            ("SEARCHES", filters._SEARCH_OPERATORS, having("OPERATOR_CONTAINS")),
+            ("TAKES_FIELD", filters._FIELD_OPERATORS, having("TAKES_FIELD")),
         ):
             with self.subTest(javascript):
                 self.assertEqual(javascript_list(javascript), names)
                 self.assertEqual(set(python), names)
+        self.assertEqual(filters._OPERATORS, ALL)
+        self.assertEqual(set(filters._SEARCH_OPERATORS), having("OPERATOR_CONTAINS"))
+
+    def test_functions(self):
+        javascript = (ROOT / "sdk/js/src/operators.js").read_text()
+        self.assertEqual(words(r"^export const (\w+) = define", javascript), FUNCTIONS)
+        in_snake_case = {re.sub("([A-Z])", r"_\1", name).lower() for name in FUNCTIONS}
+        self.assertEqual({name for name in vars(coracle.Operators) if name[0] != "_"}, in_snake_case)
+        for name in in_snake_case:
+            self.assertEqual(getattr(coracle, name).__name__, name)
+            self.assertIn(name, coracle.__all__)
 
     def test_typescript(self):
-        self.assertEqual(words(r"^  (\w+)\?:", part_of("sdk/js/coracle.d.ts", "interface Operators<", "\n}")), ALL)
+        self.assertEqual(words(r"^  (\w+)\?:", part_of("sdk/js/filters.d.ts", "interface Operands<", "\n}")), ALL)
+        self.assertEqual(words(r"^  (\w+)[<(]", part_of("sdk/js/filters.d.ts", "interface Chain<", "\n}")), FUNCTIONS)
 
     def test_console(self):
         path = "src/web/console/grid/conditions.js"

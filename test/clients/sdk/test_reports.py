@@ -1,13 +1,14 @@
 """Goal: all clients read reports alike: joined and computed fields, totals of children, and `having`.
 Method: one process of each client runs all cases on invoices and their customers. The last tests use Python's models."""
 
+import re
 from dataclasses import dataclass
 from datetime import datetime, timezone
 from typing import Any, Optional
 
 import pytest
-from pydantic import BaseModel, Field
 from operators import op
+from pydantic import BaseModel, Field
 from test_cases import methods_of
 from test_python_tables import client, run  # noqa: F401
 from test_transactions import begin, end
@@ -99,7 +100,7 @@ def refuse_misuse(client: Any, invoices: str, added: Any) -> None:
     assert "having" in fail("list", {}, having={"count": 1})["message"]
     assert "having" in fail("groups", {}, by="to", having="count > 1")["message"]
     assert "compute" in fail("list", {}, compute="total - paid")["message"]
-    assert "ltField" in fail("delete_all", {"paid": op.lt_field(5)})["message"]
+    assert re.search("ltField|lt_field", fail("delete_all", {"paid": op.lt_field(5)})["message"])
     assert "divide" in fail("list", {}, compute={"half": {"divide": ["total", 2]}})["message"]
     assert call("list", {}) == INVOICES
 

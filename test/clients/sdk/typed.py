@@ -160,7 +160,7 @@ class User:
 
 users = db.collection("users", model=User)
 ada: User = users.add(User("Ada"))
-several = [users.first({"name": "Ada"}), *users.get_many([1, 2]), *users.paginate(cursor=users.paginate().next).documents]
+few = [users.first({"name": "Ada"}), *users.get_many([1, 2]), *users.paginate(cursor=users.paginate().next).documents]
 best: User = users.page(match="ada", words="typing", with_score=True).documents[0].document
 score: float = db.read(lambda view: [view.page(users, match="ada", with_score=True)])[0].documents[0].score
 newest: list[User] = next(users.live(window={"sort": "name", "limit": 10}))
