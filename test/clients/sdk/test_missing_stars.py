@@ -10,7 +10,8 @@ def test_a_name_looks_into_an_array(connect, cluster, name):
     call, _ = methods_of(connect(), name)
     call("add_all", TEAMS)
     assert call("list", {"members.user": "ada"}, fields="members.n") == [{"members": [{"n": 1}]}]
-    assert call("patch_all", {"members.user": op.ne("ada")}, {"idle": True}) == 1
+    without_ada = {"$or": [{"members.user": op.is_null()}, {"members.user": op.ne("ada")}]}
+    assert call("patch_all", without_ada, {"idle": True}) == 1
     assert call("delete_all", {"members.user": op.exists(False)}) == 1
     assert stored(cluster, name) == TEAMS[:1]
 

@@ -56,7 +56,7 @@ def read_lists(client: Any, invoices: str, added: Any) -> None:
     assert ids(call("list", {"paid": op.lt_field("total")})) == [1, 4]
     assert ids(call("list", {"$not": {"owed": op.ne_field("total")}}, compute=OWED)) == [3, 4]
 
-    paging = {"sort": ["customer.name", "-owed"], "fields": "id", "limit": 2, **added}
+    paging = {"sort": ["customer.name", "-owed"], "fields": "id,customer.name", "limit": 2, **added}
     page = call("paginate", {}, **paging)
     assert ids(page["documents"] + call("paginate", {}, cursor=page["next"], **paging)["documents"]) == [2, 3, 1, 4]
     reads = [["get", invoices, 1, added], ["page", invoices, {"owed": 0.2}, added], ["count", invoices, is_open, added]]

@@ -14,7 +14,7 @@ from typing import Annotated, Any, Optional
 import pytest
 from test_model_faults import db  # noqa: F401
 
-from coracle import CoracleError, DefaultNow, Serial, declarations, renamed_from
+from coracle import CoracleError, DefaultNow, Serial, declarations, is_null, renamed_from
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -66,7 +66,8 @@ def test_random_writes_agree_with_sqlite(tables: Any, caplog: Any) -> None:
             try:
                 if rows and draw.random() < 0.3:
                     session.delete(row := draw.choice(rows))
-                    tables[model].delete_all(row.model_dump())
+                    columns = row.model_dump().items()
+                    tables[model].delete_all({name: is_null() if value is None else value for name, value in columns})
                 else:
                     values = {name: draw.choice([1, 2, 3, 4] + [None] * (name != "id")) for name in model.model_fields}
                     session.expunge_all()
