@@ -16,23 +16,23 @@ from .values import _kind_of
 if TYPE_CHECKING:
     from uuid import UUID
 
-_Scalar = Union[str, Number, date, "UUID", Enum]
-_Scalars = Union[Sequence[_Scalar], Set[_Scalar]]
-_WholeValue = Union[_Scalar, Sequence[Any], Mapping[str, Any]]
+    _Scalar = Union[str, Number, date, UUID, Enum]
+    _Scalars = Union[Sequence[_Scalar], Set[_Scalar]]
+    _WholeValue = Union[_Scalar, Sequence[Any], Mapping[str, Any]]
 
+    class _Has(TypedDict, total=False):
+        one: object
+        many: object
+        by: str
+        filter: Filter
 
-class _Has(TypedDict, total=False):
-    one: object
-    many: object
-    by: str
-    filter: Filter
-
-
-# The types cannot tell $not from a field, so they take a dict as a value only if it has nothing but operators. A $not
-# that stands alone takes any filter.
-_Not = TypedDict("_Not", {"$not": "Filter"})
-_Alternatives = Sequence[Union["Filter", "Operators"]]
-Filter = Union[Mapping[str, Union[_Scalar, "Operators", _Alternatives, _Has, Mapping[str, "Operators"]]], _Not]
+    # The types cannot tell $not from a field, so they take a dict as a value only if it has nothing but operators. A
+    # $not that stands alone takes any filter.
+    _Not = TypedDict("_Not", {"$not": "Filter"})
+    _Alternatives = Sequence[Union["Filter", "Operators"]]
+    Filter = Union[Mapping[str, Union[_Scalar, "Operators", _Alternatives, _Has, Mapping[str, "Operators"]]], _Not]
+else:
+    Filter = Mapping[str, Any]  # Libraries that read a program's annotations could not resolve the names above.
 
 
 class Operators:
