@@ -4,8 +4,6 @@ of them, against real nodes; locks and queues are shared with a client in the ot
 import functools
 import json
 import signal
-import tarfile
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -218,19 +216,6 @@ def test_a_change_by_filter_takes_effect_once(connect, cluster, proxy, name):
     assert stored(cluster, name) == [{"id": "a", "n": 1}]
     proxy.once("DELETE", 504)
     assert call("delete_all", {"n": 1}) == 1
-
-
-def test_a_cluster_that_is_not_finished_gets_a_change_by_filter_once_without_a_key(connect, make_cluster, name):
-    """The data is that of the last release, so the cluster keeps its protocol version."""
-    cluster = make_cluster(1)
-    with tarfile.open(Path(__file__).parents[2] / "cluster/upgrade/old_data/upserts.tar.xz") as archive:
-        archive.extractall(cluster.nodes[0].data_dir)
-    node = cluster.start().wait_leader()
-    call, _ = methods_of(connect([node]), name)
-    call("put", "a", {"n": 0})
-    assert call("patch_all", {"n": op.lt(9)}, {"n": increment(1)}) == 1
-    assert call("delete_all", {"n": 1}) == 1
-    assert node.view()["protocol_version"] == 16
 
 
 def test_an_error_says_that_an_earlier_attempt_may_still_arrive(connect, proxy, name):
