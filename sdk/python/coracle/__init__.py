@@ -39,7 +39,7 @@ from .sql_declarations import declarations as declarations  # noqa: F401
 from .timestamps import CreatedAt as CreatedAt, DefaultNow as DefaultNow, UpdatedAt as UpdatedAt  # noqa: F401
 from .transaction import AsyncTransaction, Transaction
 
-__version__ = "0.11.0"
+__version__ = "0.12.0"
 # json_schema and the other names of types, such as Document, are public too. They are left out here, since programs
 # have such names as well.
 __all__ = [

@@ -25,7 +25,7 @@ Patch = Union[Mapping[str, Any], JsonPatch]
 _PLAIN_TYPES = (str, int, float, bool)  # They are much quicker to recognise than a Mapping is to rule out.
 _match_path = re.compile(r"([^.\[\]]+)[.\[\]]+[^.\[\]]").match
 
-# The marks for elements of arrays are described in sdk/js/src/encode.js.
+# An operation on this name only makes its parents.
 _ELEMENTS = "$elements"
 _is_position = re.compile("0|[1-9][0-9]{0,18}").fullmatch
 
@@ -104,7 +104,7 @@ class _EncodedPatch:
 
     def __init__(self, changes: object) -> None:
         self.dotted: list[_DottedName] = []
-        self.body: object = list(self._operations(changes, ())) if _has_change(changes) else _marked(changes, True)
+        self.body: object = list(self._operations(changes, ())) if _has_change(changes) else _as_dicts(changes)
 
     def _operations(self, value: Any, steps: tuple[str, ...]) -> Iterator[Document]:
         """Yields the JSON patch that has the effect of a merge patch. With "merge", the node applies the rules of a
@@ -136,14 +136,11 @@ def _operations_of_merge(body: Document) -> tuple[list[Document], list[_DottedNa
     return operations, patch.dotted
 
 
-def _marked(value: object, is_root: bool = False) -> object:
-    """Returns the merge patch with a mark in each object that may name elements."""
+def _as_dicts(value: object) -> object:
+    """Returns a copy of the merge patch, in which each mapping is a dict."""
     if type(value) in _PLAIN_TYPES or not isinstance(value, Mapping):
         return value
-    marked = {field: _marked(inner) for field, inner in value.items()}
-    if marked and not is_root and all(_is_position(_field_name(field)) for field in marked):
-        marked[_ELEMENTS] = None
-    return marked
+    return {field: _as_dicts(inner) for field, inner in value.items()}
 
 
 def _has_change(value: object) -> bool:

@@ -11,7 +11,7 @@ from decimal import Decimal
 from typing import Any
 
 from .errors import Conflict, Document
-from .patches import _ELEMENTS, _is_position
+from .patches import _is_position
 
 _MISSING: Any = object()
 _SUM_DIGITS_MAX = 1000
@@ -42,10 +42,9 @@ def _merge(target: object, patch: object) -> Any:
     if not isinstance(patch, dict):
         return patch
     if isinstance(target, list):
-        elements = {name: value for name, value in patch.items() if name != _ELEMENTS or value is not None}
-        if not elements or any(_child(target, name) is _MISSING for name in elements):
+        if not patch or any(_child(target, name) is _MISSING for name in patch):
             raise _patch_error("a dict for an array must name existing elements. To replace the array, use set_to()")
-        for name, value in elements.items():
+        for name, value in patch.items():
             if value is None:
                 raise _patch_error(_NULL_FOR_ELEMENT)
             target[int(name)] = _merge(target[int(name)], value)
