@@ -1,7 +1,9 @@
 #include "filter/columns.h"
 
+#include "base/calendar.h"
 #include "filter/bound.h"
 #include "filter/derivation.h"
+#include "filter/instants.h"
 #include "filter/internal.h"
 #include "filter/two_fields.h"
 
@@ -253,10 +255,65 @@ size_t columns_sifting_cost(const struct query *q, size_t document_bytes) {
 
 /* ---- Orders ---- */
 
-static struct compared_rows compare_by_key(const struct query *q, const struct query_key *key,
-                                           struct json_columns columns, uint64_t rows, struct slice bound,
-                                           size_t *budget) {
-  enum { VALUE_UNITS = 8 };
+/* Takes the rows of times in any zones. It decides those that are more than a day from a time, since no
+ * offset reaches a whole day. */
+static struct compared_rows compare_far_times(const struct json_column *column, const void *bases,
+                                              uint64_t rows, struct slice text) {
+  char before[] = "YYYY-MM-DD", after[] = "YYYY-MM-DD";
+  const struct iso_time time = iso_time_read(text, false);
+  if (time.kind != ISO_ZONED || !iso_time_fill(time.seconds - CALENDAR_DAY_S, before) ||
+      !iso_time_fill(time.seconds + CALENDAR_DAY_S, after))
+    return (struct compared_rows){0};
+  const uint64_t less = column_compare_texts(column, bases, rows, slice_of(before), ISO_DAY_BYTES).less;
+  const uint64_t greater =
+      column_compare_texts(column, bases, rows & ~less, slice_of(after), ISO_DAY_BYTES).greater;
+  return (struct compared_rows){.less = less, .greater = greater};
+}
+
+/* Takes rows in UTC that have the second of a bound in UTC. It decides those in the bound's own form. */
+static void compare_fractions(const struct json_column *column, const void *bases, uint64_t rows,
+                              struct slice bound, struct compared_rows *result) {
+  enum { FRACTION_AT = 1 + ISO_SECOND_BYTES };
+  FOR_EACH_BIT (i, rows) {
+    const struct slice value = column_value(column, bases, i);
+    if (value.n != bound.n || value.at[FRACTION_AT] != bound.at[FRACTION_AT]) continue;
+    if (value.at[value.n - 2] != bound.at[value.n - 2]) continue; /* Z and +00:00 */
+    const int difference = memcmp(value.at + FRACTION_AT, bound.at + FRACTION_AT, value.n - FRACTION_AT);
+    *(difference < 0 ? &result->less : difference > 0 ? &result->greater : &result->equal) |= bit_at(i);
+  }
+}
+
+/* Compares strings with a JSON string without escapes, as far as their bytes show the order of
+ * filter/instants.h. */
+static struct compared_rows compare_sorted_texts(const struct json_column *column, const void *bases,
+                                                 uint64_t rows, struct slice bound) {
+  rows &= column->rows[ROWS_TEXTS];
+  const uint64_t zoned = rows & column->rows[ROWS_ZONED], utc = rows & column->rows[ROWS_UTC];
+  const bool looks_zoned = string_looks_zoned(bound);
+  const bool is_in_utc = looks_zoned && value_bytes_before_utc(bound) >= ISO_SECOND_BYTES;
+
+  /* The conversion of a time in UTC changes only what follows its second, so such times need none. */
+  char storage[UTC_VALUE_BYTES];
+  const bool converts = is_in_utc ? rows != utc : looks_zoned;
+  const struct slice converted = converts ? value_convert_to_utc(bound, storage) : bound;
+  const struct slice text = {converted.at + 1, converted.n - 2};
+  struct compared_rows result = {0};
+  if (rows != zoned) result = column_compare_texts(column, bases, rows & ~zoned, text, SIZE_MAX);
+  if (zoned == 0) return result;
+
+  const struct compared_rows seconds = column_compare_texts(column, bases, utc, text, ISO_SECOND_BYTES);
+  const struct compared_rows days =
+      zoned != utc ? compare_far_times(column, bases, zoned & ~utc, text) : (struct compared_rows){0};
+  result.less |= seconds.less | days.less;
+  result.greater |= seconds.greater | days.greater;
+  if (is_in_utc) compare_fractions(column, bases, seconds.equal, bound, &result);
+  return result;
+}
+
+static struct compared_rows compare_by_key(const struct query *q, size_t number, struct json_columns columns,
+                                           uint64_t rows, struct slice bound, size_t *budget) {
+  enum { VALUE_UNITS = 8, TIME_UNITS = 128 };
+  const struct query_key *key = &q->keys[number];
   const struct json_column *column = columns.by_path[key->path];
   const uint64_t present = rows & column->rows[ROWS_PRESENT];
   if (bound.at == NULL) return (struct compared_rows){.less = present, .equal = rows & ~present};
@@ -266,21 +323,22 @@ static struct compared_rows compare_by_key(const struct query *q, const struct q
   charge_comparison(present, bound.n, budget);
   const enum json_type type = json_type(bound);
   if (type == JSON_NUMBER) result = column_compare_numbers(column, columns.bases, present, bound);
-  if (type == JSON_STRING && !q->is_caseless && memchr(bound.at, '\\', bound.n) == NULL)
-    result = column_compare_texts(column, columns.bases, present, (struct slice){bound.at + 1, bound.n - 2},
-                                  SIZE_MAX);
+  if (type == JSON_STRING && !q->is_caseless && memchr(bound.at, '\\', bound.n) == NULL) {
+    const struct slice text = {bound.at + 1, bound.n - 2};
+    result = order_key_has_ids(q, number)
+                 ? column_compare_texts(column, columns.bases, present, text, SIZE_MAX)
+                 : compare_sorted_texts(column, columns.bases, present, bound);
+  }
+  if (key->descends) result = (struct compared_rows){result.greater, result.equal, result.less};
+
   /* The remaining rows are compared one by one. A skipped row is in none of the three sets. */
   FOR_EACH_BIT (i, present & ~(result.less | result.equal | result.greater)) {
     const struct slice value = column_value(column, columns.bases, i);
     if (*budget == 0 || value.n > COMPARED_BYTES_MAX) continue;
-    int difference;
-    if (q->is_caseless) {
-      difference = order_compare_caseless(value, bound, false);
-      budget_spend(budget, VALUE_UNITS + order_caseless_units(value) + order_caseless_units(bound));
-    } else {
-      difference = order_compare_values(value, bound, false);
-      budget_spend(budget, VALUE_UNITS + value.n / 8);
-    }
+    const int difference = order_compare_key(q, number, value, bound);
+    const size_t units =
+        q->is_caseless ? order_caseless_units(value) + order_caseless_units(bound) : value.n / 8;
+    budget_spend(budget, units + (value_may_be_zoned(value) ? TIME_UNITS : VALUE_UNITS));
     if (difference < 0)
       result.less |= bit_at(i);
     else if (difference > 0)
@@ -288,7 +346,6 @@ static struct compared_rows compare_by_key(const struct query *q, const struct q
     else
       result.equal |= bit_at(i);
   }
-  if (key->descends) result = (struct compared_rows){result.greater, result.equal, result.less};
   result.greater |= rows & ~present; /* they are last in both directions */
   return result;
 }
@@ -298,8 +355,7 @@ struct compared_rows columns_compare(const struct query *q, struct json_columns 
   struct compared_rows all = {.equal = rows};
   for (size_t i = 0; i < q->keys_n && all.equal != 0; i++) {
     if (q->keys[i].derived.n > 0) return (struct compared_rows){.less = all.less, .greater = all.greater};
-    const struct compared_rows one =
-        compare_by_key(q, &q->keys[i], columns, all.equal, place->values[i], budget);
+    const struct compared_rows one = compare_by_key(q, i, columns, all.equal, place->values[i], budget);
     all = (struct compared_rows){all.less | one.less, one.equal, all.greater | one.greater};
   }
   return all;

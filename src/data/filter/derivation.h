@@ -15,6 +15,7 @@
 struct derivation {
   struct id_test test; /* only its condition is set */
   uint64_t read_paths; /* bits: the paths whose stored values it needs */
+  uint64_t id_paths;   /* bits: the paths of the sort keys whose derived values are ids */
   /* The evaluator's finder has those values, and gets the derived sort values. After EVALUATION_MORE, the
    * next call has the same document unless it `is_new`. */
   enum evaluation (*evaluate)(struct derivation *, struct evaluator *, bool is_new, size_t *budget);

@@ -88,6 +88,7 @@ struct iso_time iso_time_read(struct slice text, bool takes_space_for_plus) {
     return (struct iso_time){.kind = ISO_OTHER};
   return (struct iso_time){.kind = ISO_ZONED,
                            .form = form_of_zoned(text, rest, fraction.n),
+                           .offset_minutes = (int16_t)(offset_s / 60),
                            .seconds = local_s - offset_s,
                            .fraction = fraction};
 }

@@ -45,7 +45,8 @@ enum {
 
 struct iso_time {
   enum iso_kind kind;
-  uint8_t form; /* only for ISO_ZONED */
+  uint8_t form;           /* only for ISO_ZONED */
+  int16_t offset_minutes; /* likewise */
   /* The rest is valid for ISO_ZONED, and for ISO_LOCAL as if its zone were UTC. */
   int64_t seconds;       /* since 1970 in UTC */
   struct slice fraction; /* the digits behind the second; they point into the text */

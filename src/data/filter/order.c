@@ -6,6 +6,8 @@
 #include "base/utf8.h"
 #include "filter/bound.h"
 #include "filter/caseless.h"
+#include "filter/derivation.h"
+#include "filter/instants.h"
 #include "filter/internal.h"
 #include "filter/string_order.h"
 
@@ -47,11 +49,50 @@ size_t order_caseless_units(struct slice value) {
   return UNITS_PER_BYTE * (size_t)smaller_of(value.n, USUAL_BYTES_MAX);
 }
 
+/* One of the values may be a time with a zone. */
+static int compare_times(struct slice a, struct slice b, bool descends, bool is_caseless, size_t *budget) {
+  enum { CONVERSION_UNITS = 128 };
+  if (!values_sort_as_written(a, b)) {
+    char storage[2][UTC_VALUE_BYTES];
+    const int difference = compare_values(value_convert_to_utc(a, storage[0]),
+                                          value_convert_to_utc(b, storage[1]), descends, is_caseless, budget);
+    budget_spend(budget, CONVERSION_UNITS);
+    if (difference != 0) return difference;
+  } else if (!is_caseless) {
+    const int difference =
+        slice_compare((struct slice){a.at + 1, a.n - 2}, (struct slice){b.at + 1, b.n - 2});
+    return descends ? -difference : difference;
+  }
+  return compare_values(a, b, descends, is_caseless, budget);
+}
+
+int order_compare_instants(struct slice a, struct slice b, bool descends) {
+  if (!value_may_be_zoned(a) && !value_may_be_zoned(b)) return order_compare_values(a, b, descends);
+  return compare_times(a, b, descends, false, &(size_t){0});
+}
+
+bool order_key_has_ids(const struct query *q, size_t key) {
+  const size_t path = q->keys[key].path;
+  if (q->keys[key].derived.n > 0) return (q->derivation->id_paths & bit_at(path)) != 0;
+  return path_names_id(&q->paths.paths[path]);
+}
+
+static inline int compare_key(const struct query *q, size_t key, struct slice a, struct slice b,
+                              bool is_caseless, size_t *budget) {
+  if ((value_may_be_zoned(a) || value_may_be_zoned(b)) && !order_key_has_ids(q, key))
+    return compare_times(a, b, q->keys[key].descends, is_caseless, budget);
+  return compare_values(a, b, q->keys[key].descends, is_caseless, budget);
+}
+
+int order_compare_key(const struct query *q, size_t key, struct slice a, struct slice b) {
+  return compare_key(q, key, a, b, q->is_caseless, &(size_t){0});
+}
+
 /* Not inlined, so that the usual order does not pay for its registers. */
 __attribute__((noinline)) static int compare_places_caseless(const struct query *q, const struct place *a,
                                                              const struct place *b, size_t *budget) {
   for (size_t i = 0; i < q->keys_n; i++) {
-    const int difference = compare_values(a->values[i], b->values[i], q->keys[i].descends, true, budget);
+    const int difference = compare_key(q, i, a->values[i], b->values[i], true, budget);
     budget_spend(budget, order_caseless_units(a->values[i]) + order_caseless_units(b->values[i]));
     if (difference != 0) return difference;
   }
@@ -63,7 +104,7 @@ static inline int compare_places(const struct query *q, const struct place *a, c
   if (query_is_ranked(q) && a->score != b->score) return a->score < b->score ? 1 : -1;
   if (q->is_caseless) return compare_places_caseless(q, a, b, budget);
   for (size_t i = 0; i < q->keys_n; i++) {
-    const int difference = compare_values(a->values[i], b->values[i], q->keys[i].descends, false, budget);
+    const int difference = compare_key(q, i, a->values[i], b->values[i], false, budget);
     if (difference != 0) return difference;
   }
   return slice_compare(a->id, b->id);
@@ -138,22 +179,42 @@ bool place_head_append(struct place_head *head, struct slice value, bool descend
   return key.bytes[0] != KEY_NUMBER || value_key_is_exact(value_key_slice(&key));
 }
 
+/* Takes a value that may be a time with a zone, and returns what the head gets for it. A converted time fills
+ * the head, so the spellings of one instant are left to compare_places(). */
+static struct slice time_for_head(struct place_head *head, struct slice value,
+                                  char storage[UTC_VALUE_BYTES]) {
+  _Static_assert(UTC_VALUE_BYTES - sizeof "\"" >= sizeof head->bytes, "the key of a converted time");
+  const size_t kept_bytes = value_bytes_before_utc(value);
+  if (kept_bytes == 0) return value_convert_to_utc(value, storage);
+  if (head->zone_at == 0)
+    head->zone_at = (uint8_t)(head->n + 1 + kept_bytes); /* a second zone would not fit */
+  return value;
+}
+
 static struct place_head head_of_place(const struct query *q, const struct place *place) {
   struct place_head head = {0};
-  for (size_t i = 0; i < q->keys_n; i++)
-    if (!place_head_append(&head, place->values[i], q->keys[i].descends, q->is_caseless)) return head;
+  for (size_t i = 0; i < q->keys_n; i++) {
+    char storage[UTC_VALUE_BYTES];
+    struct slice value = place->values[i];
+    if (value_may_be_zoned(value) && !order_key_has_ids(q, i)) value = time_for_head(&head, value, storage);
+    if (!place_head_append(&head, value, q->keys[i].descends, q->is_caseless)) return head;
+  }
   append_to_head(&head, place->id, false);
   return head;
 }
 
 static inline int compare_heads(const struct place_head *a, const struct place_head *b) {
-  const size_t n = (size_t)smaller_of(a->n, b->n);
+  size_t n = (size_t)smaller_of(a->n, b->n);
   /* Most heads differ in their first word, which needs no call. */
   if (n >= sizeof(uint64_t)) {
     uint64_t x, y;
     memcpy(&x, a->bytes, sizeof x);
     memcpy(&y, b->bytes, sizeof y);
     if (x != y) return be64toh(x) > be64toh(y) ? 1 : -1;
+  }
+  if (a->zone_at != b->zone_at) {
+    if (a->zone_at > 0) n = (size_t)smaller_of(n, a->zone_at);
+    if (b->zone_at > 0) n = (size_t)smaller_of(n, b->zone_at);
   }
   return n > 0 ? memcmp(a->bytes, b->bytes, n) : 0;
 }

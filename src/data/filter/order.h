@@ -1,8 +1,8 @@
-/* The order of documents: null, false, true, numbers, strings by their bytes, then all arrays and objects.
- * Documents without the member are last in both directions, and equal ones are in the order of their ids.
+/* The order of documents: null, false, true, numbers, strings, then all arrays and objects. Documents without
+ * the field are last in both directions, and equal ones are in the order of their ids. Strings sort by their
+ * bytes, except that times with zones sort by their instants unless they are ids (filter/instants.h).
  *
- * Here are also the first documents of an order (`best`), and keys for indexes, which are bytes in that
- * order. */
+ * Here are also the first documents of an order (`best`), and the keys for indexes. */
 #ifndef CORACLE_FILTER_ORDER_H
 #define CORACLE_FILTER_ORDER_H
 
@@ -18,10 +18,17 @@ struct place {
 };
 
 /* These return <0, 0 or >0. A missing value has .at == NULL. */
-int order_compare_values(struct slice a, struct slice b, bool descends);
-/* Strings that search_fold() makes equal are equal here. */
-int order_compare_caseless(struct slice a, struct slice b, bool descends);
 int order_compare(const struct query *, const struct place *, const struct place *);
+/* Compares two values of the query's sort key with that number. */
+int order_compare_key(const struct query *, size_t key, struct slice a, struct slice b);
+/* The order of min and max, and of a sort key without a collation. */
+int order_compare_instants(struct slice a, struct slice b, bool descends);
+/* The order of ids and of grouped values, in which times sort by their bytes too. */
+int order_compare_values(struct slice a, struct slice b, bool descends);
+/* Likewise, but strings that search_fold() makes equal are equal here. */
+int order_compare_caseless(struct slice a, struct slice b, bool descends);
+/* Returns true if the values of that sort key are ids: the documents' own, or those of joined documents. */
+bool order_key_has_ids(const struct query *, size_t key);
 /* Returns the usual extra work of order_compare_caseless() for one of its values. */
 size_t order_caseless_units(struct slice value);
 /* Sets the values of the document that the evaluator has found to hold. The caller sets the id. */
@@ -40,7 +47,10 @@ bool order_read(const struct query *, struct slice text, struct place *, struct 
  * into the documents, which are seldom cached. They decide nothing if one begins with the other. */
 struct place_head {
   uint8_t n;
-  uint8_t bytes[31];
+  /* Usually 0. A time in UTC is not converted, and its zone begins here. The rest of the head counts only
+   * beside a head whose zone begins there too. */
+  uint8_t zone_at;
+  uint8_t bytes[30];
 };
 
 /* Appends a sort value, as far as it fits. Returns false if other values may have the same bytes although
@@ -78,8 +88,9 @@ void best_close(struct best *);
 
 /* ---- Keys for an index ----
  *
- * The keys of two values compare byte by byte as the values do, or are equal. They are short, so values that
- * differ late have the same key, and the documents that an index finds have still to be evaluated. */
+ * The keys of two values compare byte by byte as in order_compare_values(), or are equal. They are short, so
+ * values that differ late have the same key, and the documents that an index finds have still to be
+ * evaluated. */
 
 enum { VALUE_KEY_BYTES_MAX = 128 };
 

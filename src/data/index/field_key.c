@@ -2,6 +2,8 @@
  * escaped inside a part, so a value sorts before any longer value that starts with it, whatever follows. */
 #include "index/field_key.h"
 
+#include "filter/instants.h"
+
 enum { PART_END = 0, ESCAPE = 1 }; /* inside a part, such a byte b is written as ESCAPE, b + 1 */
 
 /* Returns true if any of the eight bytes is at most ESCAPE. */
@@ -47,11 +49,24 @@ bool field_key_is_exact(struct slice key) {
   return field_key_take_part(&key, &part) && value_key_is_exact(value_key_slice(&part));
 }
 
+/* Gives a folded text that may be a time its capitals back, in `storage`. Its form depends on them. */
+static struct slice unfold_time(struct slice text, char storage[ISO_ZONED_BYTES_MAX]) {
+  if (text.n <= ISO_DAY_BYTES || text.n > ISO_ZONED_BYTES_MAX || text.at[ISO_YEAR_BYTES] != '-') return text;
+  for (size_t i = 0; i < text.n; i++)
+    storage[i] = (char)(text.at[i] >= 'a' && text.at[i] <= 'z' ? text.at[i] - 'a' + 'A' : text.at[i]);
+  return (struct slice){storage, text.n};
+}
+
 /* An escape stands for a control character, which has the same effect on the form. */
-void field_key_add_forms(struct slice key, uint32_t forms[INDEX_FIELDS_MAX]) {
+void field_key_add_forms(struct slice key, bool is_caseless, uint32_t forms[INDEX_FIELDS_MAX],
+                         uint32_t layouts[INDEX_FIELDS_MAX]) {
   for (size_t i = 0; key.n > 0; i++) {
     const size_t n = field_key_prefix_bytes(key, 1);
-    if (key.at[0] == KEY_STRING) forms[i] |= forms_of_text((struct slice){key.at + 1, n - 2});
+    if (key.at[0] == KEY_STRING) {
+      char storage[ISO_ZONED_BYTES_MAX];
+      const struct slice text = {key.at + 1, n - 2};
+      text_add_form(is_caseless ? unfold_time(text, storage) : text, &forms[i], &layouts[i]);
+    }
     key = (struct slice){key.at + n, key.n - n};
   }
 }

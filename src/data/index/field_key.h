@@ -38,8 +38,9 @@ void field_key_append(struct field_key *, const struct value_key *);
 size_t field_key_prefix_bytes(struct slice key, size_t parts);
 /* Returns true if the last part of a key, which has at least one, identifies its value exactly. */
 bool field_key_is_exact(struct slice key);
-/* Adds the form of each string in a whole key to the set of its part (filter/iso_time.h). */
-void field_key_add_forms(struct slice key, uint32_t forms[INDEX_FIELDS_MAX]);
+/* Adds the form and the layout of each string in a whole key to the sets of its part (filter/instants.h). */
+void field_key_add_forms(struct slice key, bool is_caseless, uint32_t forms[INDEX_FIELDS_MAX],
+                         uint32_t layouts[INDEX_FIELDS_MAX]);
 /* Moves the first part of *rest into *part. Returns false if no part is left. */
 bool field_key_take_part(struct slice *rest, struct value_key *part);
 

@@ -383,7 +383,8 @@ size_t field_tree_new_leaf_entries(void) {
 void field_tree_append_leaf(struct field_tree *tree, const struct field_group *groups, size_t groups_n,
                             const uint32_t *numbers) {
   struct field_node *leaf = new_leaf_from_groups(tree, groups, groups_n, numbers);
-  for (size_t i = 0; i < groups_n; i++) field_key_add_forms(groups[i].key, tree->forms);
+  for (size_t i = 0; i < groups_n; i++)
+    field_key_add_forms(groups[i].key, tree->is_caseless, tree->forms, tree->layouts);
   if (tree->root == NULL) {
     tree->root = leaf;
     tree->entries = leaf->n;
@@ -600,7 +601,7 @@ void field_batch_apply(struct field_batch *batch) {
       remove_entry(c->tree, &probes[i], c->record->number);
     } else {
       insert_entry(c->tree, &probes[i], c->record->number);
-      field_key_add_forms(field_key_slice(&c->key), c->tree->forms);
+      field_key_add_forms(field_key_slice(&c->key), c->tree->is_caseless, c->tree->forms, c->tree->layouts);
     }
   }
   batch->n = 0;

@@ -17,8 +17,10 @@ struct field_tree {
   uint64_t bytes; /* memory in use, excluding old nodes that only store views still hold */
   const struct number_table *numbers; /* not owned; the version that has the documents of all entries */
   /* For each part of the keys, the forms of the strings that it has had (filter/iso_time.h). A removal leaves
-   * them, which can only make a range or a grouping read more documents. */
+   * them, which can only make a range, a sort or a grouping read more documents. */
   uint32_t forms[INDEX_FIELDS_MAX];
+  uint32_t layouts[INDEX_FIELDS_MAX]; /* likewise; see filter/instants.h */
+  bool is_caseless;                   /* its keys have folded strings; set it with `numbers` */
 };
 
 /* ---- Changing ---- */

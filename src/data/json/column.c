@@ -90,7 +90,10 @@ void column_fill(struct json_column *c, const void *bases, const struct value_po
       bool is_ascii = false;
       const size_t set = classify(value, copies + (i - first) * width, &is_ascii);
       c->rows[set] |= bit_at(i);
-      if (set == ROWS_TEXTS && looks_like_utc(value)) c->rows[ROWS_UTC] |= bit_at(i);
+      if (set == ROWS_TEXTS && string_looks_zoned(value)) {
+        c->rows[ROWS_ZONED] |= bit_at(i);
+        if (looks_like_utc(value)) c->rows[ROWS_UTC] |= bit_at(i);
+      }
       present |= bit_at(i);
       if (value.n > width) continue;
       copied |= bit_at(i);

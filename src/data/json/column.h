@@ -24,6 +24,7 @@ enum column_rows {
   ROWS_COPIED,
   ROWS_ASCII,    /* copies without escapes and without other scripts */
   ROWS_TEXTS,    /* strings without escapes */
+  ROWS_ZONED,    /* of those, all times with zones, and some strings that look like them */
   ROWS_UTC,      /* of those, some that are either no times with zones, or have their seconds in UTC */
   ROWS_INTEGERS, /* short numbers with only digits, and perhaps a sign */
   ROWS_DECIMALS, /* short numbers with a decimal point, and without an exponent */
@@ -94,6 +95,19 @@ struct json_columns {
   const struct json_column *const *by_path;
   const void *bases;
 };
+
+static inline bool byte_is_sign(char c) {
+  return c == '+' || c == '-';
+}
+
+/* Takes a string with its quotes, and without escapes. Returns true for each ISO time with a zone, and for
+ * few other strings. */
+static inline bool string_looks_zoned(struct slice string) {
+  if (string.n < strlen("\"2026-03-01T09:30Z\"") || string.at[strlen("\"2026")] != '-') return false;
+  /* A zone ends with a letter or a bracket, or is an offset such as +01, +0100 or +01:00. */
+  const char *end = string.at + string.n - 1;
+  return end[-1] > '9' || byte_is_sign(end[-3]) || byte_is_sign(end[-5]) || byte_is_sign(end[-6]);
+}
 
 /* ---- Changing ---- */
 

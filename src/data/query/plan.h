@@ -46,6 +46,7 @@ struct scan_goal {
   bool defers_values;     /* a match may come without its sort values; see scan_find_values() */
   bool ends_at_ambiguity; /* the scan ends at a match by accident; only for AMBIGUITIES_OF_RANGES */
   bool is_long;           /* a sorted list of any length, which is sorted in passes; only without `counts` */
+  bool notes_forms;       /* the report must show if the order may differ from that of bytes */
   size_t sorted_max;      /* usually 0; query/sorted_ahead.h may have a page sort up to so many matches */
 };
 

@@ -183,6 +183,11 @@ static void skip_to_cursor(struct range_reader *r, const struct query *query, co
   field_key_keep_parts(&key, range->fixed);
   uint64_t at = range->at, end = range->end; /* the entries that equal the cursor in the keys so far */
   for (size_t i = 0; i < range->keys_n && at < end && key.is_exact; i++) {
+    /* The bytes of a time do not show its place among times of another form, so any entry may follow it. */
+    if (!tree_orders_key(range->tree, range->fields[i], query, i, after->values[i])) {
+      open_level_or_group(r, at, end, false);
+      return;
+    }
     struct value_key value;
     value_key_in_order(&value, after->values[i], query->is_caseless);
     const bool is_missing = value.bytes[0] == KEY_MISSING;

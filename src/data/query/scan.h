@@ -47,6 +47,8 @@ struct scan_report {
   uint64_t given;                    /* number of matches returned so far, or skipped for goal.offset */
   size_t kept_n, kept_capacity;      /* of the matches that this pass has kept for sorting */
   size_t ahead;                      /* the pass keeps up to so many beyond goal.first, for the next pages */
+  uint32_t forms[QUERY_KEYS_MAX];    /* of the sort values, if goal.notes_forms (filter/instants.h) */
+  uint32_t layouts[QUERY_KEYS_MAX];  /* likewise */
   bool has_ended;
   const char *error; /* if not NULL, why the scan has ended without a plan or results; static */
   struct found_ambiguity ambiguity; /* if that is the error, `record` has it */
@@ -71,7 +73,8 @@ struct scan_report {
 
 struct scan {
   struct scan_report report;
-  bool has_place; /* report.place is set */
+  bool has_place;     /* report.place is set */
+  bool checks_cursor; /* the cursor may come from the order of bytes; see query/selection.h */
 
   /* The current pass over a source. */
   enum scan_stage stage;
@@ -150,6 +153,9 @@ void scan_find_values(struct scan *, const struct store_record *, struct place *
 /* Returns true if the search for the page has read its source to the end. It may still be checking the last
  * candidates. */
 bool scan_has_taken_all(const struct scan *);
+/* Returns true if the scan has noted the forms of its sort values, and the order of bytes would have put its
+ * matches at the same places. */
+bool scan_has_one_order(const struct scan_report *);
 /* Returns the value at one of the query's paths in the latest match. The scan must be unordered, and have a
  * condition that no index decides. */
 static inline struct slice scan_match_value(const struct scan *scan, size_t path) {

@@ -6,7 +6,22 @@
 /* A short cursor is a tilde, the digest in hexadecimal, and the id. */
 enum { SHORT_CURSOR_HEAD_BYTES = 1 + 2 * crypto_shorthash_BYTES };
 
+bool place_may_be_among_times(const struct query *query, const struct place *place) {
+  /* A time and its conversion both begin with a digit, and so does any string between them. */
+  for (size_t i = 0; i < query->keys_n; i++) {
+    const struct slice value = place->values[i];
+    if (value.at == NULL || json_type(value) != JSON_STRING || order_key_has_ids(query, i)) continue;
+    if ((value.at[1] >= '0' && value.at[1] <= '9') || value.at[1] == '\\') return true;
+  }
+  return false;
+}
+
 bool selection_set_after(struct selection *s, struct slice after) {
+  const size_t mark_bytes = strlen(CURSOR_MARK);
+  s->has_marked_cursor =
+      s->query.keys_n > 0 && after.n > mark_bytes && memcmp(after.at, CURSOR_MARK, mark_bytes) == 0;
+  if (s->has_marked_cursor) after = (struct slice){after.at + mark_bytes, after.n - mark_bytes};
+
   bytes_append_slice(&s->after, after);
   s->has_short_cursor = s->query.keys_n > 0 && after.n > SHORT_CURSOR_HEAD_BYTES && after.at[0] == '~';
   if (s->has_short_cursor) {

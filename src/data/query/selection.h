@@ -1,6 +1,10 @@
 /* A selection says which documents of a collection are wanted, in which order, and which of their fields.
  * query/scan.h finds the documents, and selected_row_write() formats each. filter/query.h has the grammar of
- * filters and evaluates them, and filter/order.h compares documents. */
+ * filters and evaluates them, and filter/order.h compares documents.
+ *
+ * Nodes of 0.11.0 sort all strings by their bytes, and a walk that mixed the two orders would repeat or miss
+ * documents. So a cursor that may lie among times begins with CURSOR_MARK, which those nodes refuse. A scan
+ * refuses such a cursor without the mark if the sorted field has times in several forms. */
 #ifndef CORACLE_QUERY_SELECTION_H
 #define CORACLE_QUERY_SELECTION_H
 
@@ -10,6 +14,7 @@
 #include "store/store.h"
 
 enum { SELECTION_SORTED_MAX = 100000 }; /* maximum offset + limit of a list that is sorted in memory */
+#define CURSOR_MARK "utc"
 
 struct selection {
   struct query query;        /* filters, search words, sort keys and fields */
@@ -27,6 +32,7 @@ struct selection {
   struct bytes after_id;    /* the decoded id in the cursor of a sorted result; owned */
   struct place after_place; /* the parsed cursor, which points into the two buffers above */
   bool has_short_cursor;    /* `after_place` has only the id; the document has the sort values */
+  bool has_marked_cursor;   /* it had CURSOR_MARK, which `after` lacks */
   struct ranking_statistics statistics; /* from the cursor of a ranked result */
 };
 
@@ -38,6 +44,8 @@ static inline bool selection_wraps_documents(const struct selection *s) {
 /* Sets the cursor: an id, or for a sorted selection the sort values and the id, or a short cursor.
  * The order must be set before this call. Returns false if the cursor does not match the sort keys. */
 bool selection_set_after(struct selection *, struct slice after);
+/* Returns true if the documents before this place may be others in the order of bytes. */
+bool place_may_be_among_times(const struct query *, const struct place *);
 /* Sets the cursor of a ranked selection, and keeps only its id in `after`. */
 void selection_set_ranked_after(struct selection *, const struct search_cursor *);
 /* Appends a short cursor, for sort values that are too long for a URL: a digest of them, and the id. It is

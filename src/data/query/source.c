@@ -40,6 +40,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "filter/bound.h"
+#include "filter/instants.h"
 #include "index/field_prefixes.h"
 #include "query/element_filter.h"
 #include "query/id_prefix.h"
@@ -472,6 +473,13 @@ static struct span span_of_key_range(struct index_search *s, const struct field_
                        .is_sure = b.is_sure};
 }
 
+bool tree_orders_key(const struct field_tree *tree, size_t field, const struct query *query, size_t key,
+                     struct slice beside) {
+  uint32_t forms = tree->forms[field], layouts = tree->layouts[field];
+  value_add_form(beside, &forms, &layouts);
+  return forms_and_layouts_sort_by_instants(forms, layouts) || order_key_has_ids(query, key);
+}
+
 /* Adds a span whose first `fixed` fields are constant, and records which sort keys its order satisfies. */
 static void add_span_with_order(struct index_search *s, struct span span, size_t fixed,
                                 struct answers answered) {
@@ -489,6 +497,7 @@ static void add_span_with_order(struct index_search *s, struct span span, size_t
     const size_t field = index_field_of_path(s, query->keys[range.keys_n].path);
     if (field == s->index->fields_n || field > fixed + range.levels) break;
     if (field == s->element_field) break; /* these sort by element, not by array */
+    if (!tree_orders_key(range.tree, field, query, range.keys_n, (struct slice){0})) break;
     range.fields[range.keys_n] = (uint8_t)field;
     if (field == fixed + range.levels) range.levels++;
   }

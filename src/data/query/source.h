@@ -53,6 +53,12 @@ static inline bool query_key_is_id(const struct query *query, size_t key) {
   return !query->is_caseless && path->n == 1 && slice_is(path->steps[0].name, "id");
 }
 
+/* Takes a field of the tree, and the query's sort key on it. Returns true if the keys have the order of their
+ * values, which times in several forms do not. `beside` is a further value that must fit in, or is missing.
+ */
+bool tree_orders_key(const struct field_tree *, size_t field, const struct query *, size_t key,
+                     struct slice beside);
+
 enum source_type {
   SOURCE_COLLECTION, /* all documents */
   SOURCE_ID_RANGES,  /* the ranges of the collection that the filters on the id allow */

@@ -50,7 +50,8 @@ static size_t count_sorted_fields(const struct query *query, const struct field_
                                   size_t fixed_n) {
   size_t n = 0;
   while (n < query->keys_n && fixed_n + n < index->fields_n &&
-         json_path_equal(&index->fields[fixed_n + n], &query->paths.paths[query->keys[n].path]))
+         json_path_equal(&index->fields[fixed_n + n], &query->paths.paths[query->keys[n].path]) &&
+         tree_orders_key(index->values, fixed_n + n, query, n, (struct slice){0}))
     n++;
   return n;
 }

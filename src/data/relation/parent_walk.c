@@ -21,7 +21,9 @@ struct parent_walk {
   double children_n;                 /* of the listed parents */
   double cost_left;                  /* before the whole scan takes over */
   uint64_t examined;
-  struct slice index; /* that has given the parents' order */
+  struct slice index;      /* that has given the parents' order */
+  bool notes_forms;        /* see struct scan_goal */
+  uint32_t forms, layouts; /* of the parents' values */
 
   struct id_test test; /* on the join's `by`; it is in the root's filter while it lists `ids` */
   ARRAY_OF(struct operand) ids;
@@ -83,6 +85,7 @@ static const struct derived_field *find_walked_key(const struct relations *all, 
 
   if ((goal->disabled & NO_ESTIMATES) != 0 || scan->report.collection.n == 0) return NULL;
   if (s->query.has_match || s->has_short_cursor || goal->only_counts) return NULL;
+  if (scan->checks_cursor) return NULL; /* that takes the values of all matches */
   /* A count with conditions on derived fields has to find them for every document anyway. */
   if (goal->counts && d->rest.filter != NULL) return NULL;
   /* Only documents without the value follow such a cursor. */
@@ -105,6 +108,7 @@ static void consider_walk(struct relations *all, const struct scan *scan) {
   struct parent_walk *w = all->run->walk = memory_alloc(sizeof *w);
   memset(w, 0, offsetof(struct parent_walk, condition));
   w->key = key;
+  w->notes_forms = scan->report.goal.notes_forms;
 
   /* These estimates assume that the matches are spread evenly, and allow for half as many. Without a filter,
    * each child is a match. */
@@ -163,17 +167,15 @@ static void open_parents(struct parent_walk *w, size_t *budget) {
   query->is_caseless = of_root->query.is_caseless;
 
   /* No id sorts before this one, so the parents with the cursor's own value come first. */
-  struct scan_goal goal = {
-      .first = w->wanted + 1, .defers_values = true, .after_values = of_root->after_place.values};
+  struct scan_goal goal = {.first = w->wanted + 1,
+                           .defers_values = true,
+                           .notes_forms = w->notes_forms,
+                           .after_values = of_root->after_place.values};
   if (of_root->after.n > 0) goal.after = (struct slice){"", 1};
   open_scan(w, w->key->part, goal, budget);
   w->ids.n = 0;
   w->children_n = 0;
   w->bound = (struct slice){0};
-}
-
-static int compare_keys(const struct query *query, struct slice a, struct slice b) {
-  return (query->is_caseless ? order_compare_caseless : order_compare_values)(a, b, query->keys[0].descends);
 }
 
 /* Lists the scan's latest parent. Returns false if there are enough, and that is the bound instead. */
@@ -190,8 +192,8 @@ static bool take_parent(struct parent_walk *w, size_t *budget) {
 
   /* Earlier pages may have shown the children of a parent with the cursor's value. */
   budget_spend(budget, TREE_SEARCH_UNITS + value.n);
-  const bool is_new =
-      of_root->after.n == 0 || compare_keys(&of_root->query, value, of_root->after_place.values[0]) != 0;
+  const bool is_new = of_root->after.n == 0 ||
+                      order_compare_key(&of_root->query, 0, value, of_root->after_place.values[0]) != 0;
   if (is_new && w->children != NULL) w->children_n += (double)tree_estimate_children(w->children, id);
   return true;
 }
@@ -206,6 +208,8 @@ static bool list_parents(struct parent_walk *w, size_t *budget) {
   w->index = parents->source->index;
   w->lacks_parent_index = parents->source->ordered == 0;
   w->examined += parents->examined;
+  w->forms |= parents->forms[0];
+  w->layouts |= parents->layouts[0];
   w->cost_left -= cost_of_try(w) + (double)parents->examined * COST_SCANNED;
   close_scan(w);
   insert_test(w);
@@ -236,7 +240,7 @@ enum narrowing parent_walk_step(struct relations *all, struct scan *scan, size_t
 /* Returns true if no child of a parent that is not listed can be on the page. */
 static bool is_page_complete(const struct parent_walk *w, const struct scan_report *scan) {
   return scan->given == scan->goal.first &&
-         compare_keys(&scan->selection->query, scan->place.values[0], w->bound) < 0;
+         order_compare_key(&scan->selection->query, 0, scan->place.values[0], w->bound) < 0;
 }
 
 bool parent_walk_accept(struct relations *all, struct scan *scan) {
@@ -251,6 +255,8 @@ bool parent_walk_accept(struct relations *all, struct scan *scan) {
     return false;
   }
   if (w->has_total) scan->report.total = w->total;
+  scan->report.forms[0] |= w->forms;
+  scan->report.layouts[0] |= w->layouts;
   return true;
 }
 

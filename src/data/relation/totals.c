@@ -1,6 +1,5 @@
 /* The sum, avg, min and max of a join's children. They take the same values as the totals of groups do: a
  * sum takes numbers, min and max take strings too, and an array gives its elements. */
-#include "filter/instants.h"
 #include "relation/internal.h"
 
 enum { VALUE_UNITS = 8, DECIMAL_UNITS = 256 };
@@ -35,7 +34,10 @@ static void add_to_sum(struct part *part, union total *total, const struct numbe
 
 /* Of equal values, such as 1 and 1.0, the least text wins, so the order of the children does not matter. */
 static void keep_extreme(const struct part *part, union total *total, struct slice value, size_t *budget) {
-  const int difference = order_compare_instants(value, total->extreme, part->kind == PART_MAX);
+  const bool descends = part->kind == PART_MAX;
+  const int difference = path_names_id(&part->of_path)
+                             ? order_compare_values(value, total->extreme, descends)
+                             : order_compare_instants(value, total->extreme, descends);
   budget_spend(budget, VALUE_UNITS + (value.n + total->extreme.n) / 4);
   if (difference < 0 || (difference == 0 && slice_compare(value, total->extreme) < 0)) total->extreme = value;
 }

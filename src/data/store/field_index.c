@@ -185,6 +185,7 @@ void declared_index_attach_numbers(struct declared_indexes *m, struct declared_i
   struct number_table *table = numbering_of(m, declaration_collection(index->declaration)).table;
   entries->numbers = table != NULL ? number_table_ref(table) : number_table_new();
   for (size_t t = 0; t < INDEX_TREES; t++) entries->trees[t].numbers = entries->numbers;
+  entries->trees[TREE_CASELESS].is_caseless = true;
 }
 
 /* The indexes that have a table count equal shares of it. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "base/protocol.h"
 #include "filter/ambiguity.h"
 #include "query/reader.h"
 #include "reads/overlay.h"
@@ -110,6 +111,11 @@ static size_t count_sorted_max(const struct reading *r, const struct exchange *x
   return (size_t)smaller_of(left_bytes / PART_OF_MEMORY / sizeof(struct ranked), SIZE_MAX);
 }
 
+/* Such a node may get the next page's request. It can take the cursor only if that has no mark. */
+static bool may_have_older_nodes(const struct exchange *x) {
+  return replica_protocol_version(x->replica) <= PROTOCOL_OLDEST_PEER;
+}
+
 void page_open(struct page *p, struct reading *r, const struct exchange *x, struct slice collection,
                const struct list_parameters *listing) {
   const struct selection *s = &listing->selection;
@@ -121,6 +127,7 @@ void page_open(struct page *p, struct reading *r, const struct exchange *x, stru
                            .offset = is_past_end ? 0 : s->offset,
                            .counts = !s->is_uncounted,
                            .defers_values = r->overlay == NULL,
+                           .notes_forms = s->query.keys_n > 0 && may_have_older_nodes(x),
                            .sorted_max = count_sorted_max(r, x, listing)};
   if (r->overlay != NULL) { /* own rows may lie anywhere before the page, so the scan skips nothing */
     goal.first = s->offset + s->limit + r->overlay->hidden.n + 1;
@@ -286,9 +293,23 @@ const struct place *page_next_after(const struct page *p) {
   return has_more ? &p->last : NULL;
 }
 
+/* Begins a cursor with its mark, if it needs one (query/selection.h). */
+static void write_cursor_mark(const struct exchange *x, const struct page *p, struct bytes *out) {
+  const struct scan_report *scan = &p->scan.report;
+  if (may_have_older_nodes(x) && scan_has_one_order(scan)) return;
+  if (place_may_be_among_times(&scan->selection->query, page_next_after(p)))
+    bytes_append_string(out, CURSOR_MARK);
+}
+
+void page_write_short_cursor(const struct exchange *x, const struct page *p, struct bytes *out) {
+  write_cursor_mark(x, p, out);
+  selection_write_short_cursor(p->scan.report.selection, page_next_after(p), out);
+}
+
 void page_write_cursor(const struct exchange *x, const struct page *p, struct bytes *out) {
   const struct query *query = &p->scan.report.selection->query;
   const struct place *last = page_next_after(p);
+  write_cursor_mark(x, p, out);
   if (query_is_ranked(query))
     ranked_cursor_write(x, p, out);
   else if (query->keys_n > 0)

@@ -63,6 +63,8 @@ uint64_t page_total(const struct page *);
 const struct place *page_next_after(const struct page *);
 /* Appends that position as a value of ?after=. A page must follow. */
 void page_write_cursor(const struct exchange *, const struct page *, struct bytes *out);
+/* The same in the short form of query/selection.h. The page must have sort keys. */
+void page_write_short_cursor(const struct exchange *, const struct page *, struct bytes *out);
 size_t page_memory_bytes(const struct page *);
 /* Returns what the next step may allocate in large pieces, beside the reading's text. */
 size_t page_growth_bytes(const struct page *);

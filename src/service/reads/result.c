@@ -153,7 +153,7 @@ static void append_next_cursor(const struct exchange *x, const struct page *page
   page_write_cursor(x, page, &cursor);
   if (cursor.n > CURSOR_BYTES_MAX && page->overlay == NULL) {
     cursor.n = 0;
-    selection_write_short_cursor(page->scan.report.selection, page_next_after(page), &cursor);
+    page_write_short_cursor(x, page, &cursor);
   }
   json_append_string(out, slice_of_bytes(&cursor));
   bytes_close(&cursor);
