@@ -77,10 +77,40 @@ bool order_key_has_ids(const struct query *q, size_t key) {
   return path_names_id(&q->paths.paths[path]);
 }
 
+static inline bool has_backslash(uint64_t word) {
+  const uint64_t ones = UINT64_MAX / UINT8_MAX, others = word ^ ones * '\\';
+  return ((others - ones) & ~others & ones << 7) != 0;
+}
+
+/* The quickest case of values_sort_as_written(): two strings of one length, in the form that tables store.
+ * One of the values may be a time with a zone. Returns false if they are not such strings. */
+static inline bool compare_usual_times(struct slice a, struct slice b, int *difference) {
+  enum { SEPARATOR_AT = 1 + ISO_DAY_BYTES };
+  if (a.n != b.n || a.n >= UTC_VALUE_BYTES || a.at[0] != b.at[0]) return false;
+  if (a.at[a.n - 2] != 'Z' || b.at[a.n - 2] != 'Z') return false;
+  if (a.at[SEPARATOR_AT] != 'T' || b.at[SEPARATOR_AT] != 'T') return false;
+
+  /* The last word may overlap the one before it. An escape behind the first difference does not matter. */
+  const size_t last = a.n - sizeof(uint64_t);
+  for (size_t at = 0;; at = (size_t)smaller_of(at + sizeof(uint64_t), last)) {
+    uint64_t x, y;
+    memcpy(&x, a.at + at, sizeof x);
+    memcpy(&y, b.at + at, sizeof y);
+    if (has_backslash(x)) return false;
+    if (x == y && at < last) continue;
+    *difference = (be64toh(x) > be64toh(y)) - (be64toh(x) < be64toh(y));
+    return !has_backslash(y);
+  }
+}
+
 static inline int compare_key(const struct query *q, size_t key, struct slice a, struct slice b,
                               bool is_caseless, size_t *budget) {
-  if ((value_may_be_zoned(a) || value_may_be_zoned(b)) && !order_key_has_ids(q, key))
-    return compare_times(a, b, q->keys[key].descends, is_caseless, budget);
+  if (value_may_be_zoned(a) || value_may_be_zoned(b)) {
+    int difference;
+    if (!is_caseless && compare_usual_times(a, b, &difference))
+      return q->keys[key].descends ? -difference : difference;
+    if (!order_key_has_ids(q, key)) return compare_times(a, b, q->keys[key].descends, is_caseless, budget);
+  }
   return compare_values(a, b, q->keys[key].descends, is_caseless, budget);
 }
 
