@@ -220,6 +220,23 @@ def test_a_short_cursor_has_the_mark_too(node):
     assert node.get(path.replace("after=utc", "after=")).status == 400
 
 
+# ---- Transactions
+
+def test_an_overlay_and_its_checks_have_the_order_too(node):
+    later = [{"id": n, "at": f"2026-03-01T08:0{n}:00-05:00"} for n in range(5)]
+    store(node, "events", [{"id": "late", "at": LATE}, *later])
+    read = {"path": "events", "sort": "at", "limit": 2, "count": False,
+            "overlay": [{"path": "events/early", "document": {"at": EARLY}}]}
+    result, = node.request("POST", "/v1/reads", json.dumps({"reads": [read]})).json()["results"]
+    assert ids_of(result["documents"]) == ["early", "late"]
+
+    # Only the second time belongs on the page. By their bytes, only the first would.
+    transaction = json.dumps({"operations": [*result["checks"], {"method": "put", "path": "marks/1", "body": {}}]})
+    for at, status in [("2026-03-01T07:00:00-11:00", 200), ("2026-03-01T20:00:00+14:00", 409)]:
+        store(node, "events", [{"id": "new", "at": at}])
+        assert node.request("POST", "/v1/transactions", transaction).status == status, at
+
+
 # ---- Ids
 
 @pytest.mark.parametrize("indexes", [[], ["id", "parent"]])

@@ -27,8 +27,8 @@ static const char *const ascending[][6] = {
     {"\"\""},
     {"\"10\""},
     /* Times with zones stand where their texts in UTC do, and other strings where their own do. */
-    {"\"1999-12-31T23:30:00-01:00 CET\""},
     {"\"2000-01-01T00:15:00+01:00\""},
+    {"\"1999-12-31T23:30:00-01:00 CET\""},
     {"\"1999-12-31T23:45Z\""},
     {"\"2000-01-01\""},
     {"\"2000-01-01 09:00:00\""},

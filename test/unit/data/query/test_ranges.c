@@ -44,7 +44,7 @@ TEST(an_index_counts_by_its_ranks_where_its_forms_allow) {
     char target[128], count[16];
     struct client c;
     open_with_times(&c, rows[i].ending, rows[i].odd_value);
-    snprintf(target, sizeof target, ITEMS "?at:%s&sort=at&limit=1&explain=true", rows[i].filter);
+    snprintf(target, sizeof target, ITEMS "?at:%s&limit=1&explain=true", rows[i].filter);
     snprintf(count, sizeof count, "%d", rows[i].matches);
     ask(&c, "GET", target, NULL, NULL);
     assert_header(&c, "X-Total-Count", count);
