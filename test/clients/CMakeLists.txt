@@ -52,7 +52,7 @@ string(REGEX MATCH "[^ ]+$" last_commit "${last_release}")
 coracle_suite(build_last_release MEDIUM COMMAND ${upgrade}/old_binary.sh ${PROJECT_BINARY_DIR})
 set_tests_properties(clients_build_last_release PROPERTIES FIXTURES_SETUP last_release COST 300)
 
-foreach(name rolling_upgrade mixed_cluster way_back last_answers)
+foreach(name rolling_upgrade mixed_cluster way_back last_answers cursors)
   coracle_suite(${name} MEDIUM OLD COMMAND ${pytest} ${upgrade}/${name}.py)
 endforeach()
 coracle_suite(last_manual MEDIUM COMMAND ${pytest} ../cluster/manual/last_manual.py)

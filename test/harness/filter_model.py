@@ -170,9 +170,8 @@ def range_is_ambiguous(c, value, excludes, bound_is_stored):
     if has_two_zones:
         return c.field == "id" and meets(c, value) != (sign(value, bound) in RANGES[c.operator])
 
-    takes_bound = (0 in RANGES[c.operator]) != excludes
     is_number = kind_of(c.values[0]) == "number" and not c.quoted
-    may_end_page = PERIOD.fullmatch(bound) and takes_bound and not (is_number and c.operator in ("lt", "gte"))
+    may_end_page = PERIOD.fullmatch(bound) and not (is_number and c.operator in ("lt", "gte"))
     if (TIME.fullmatch(bound) or (may_end_page and bound_is_stored)) and is_taken_beyond_bound(c, value, excludes):
         return True
     if not is_date(value) and not UNKNOWN_TIME.match(value):

@@ -164,8 +164,9 @@ static unsigned ambiguities_of_range(const struct condition *c, struct field_use
   if (kind == ISO_LOCAL || kind == ISO_ZONED) ambiguities |= AMBIGUITY_ZONE;
   if (kind >= ISO_MONTH && kind <= ISO_ZONED) ambiguities |= AMBIGUITY_NO_DATE;
   if (kind >= ISO_DAY && kind <= ISO_ZONED) ambiguities |= AMBIGUITY_TIME_FORM;
-  /* Only a condition that takes the period can take more than its author has seen. */
-  if (c->bound.covers_period && (c->op == OPERATOR_LTE) != c->excludes) ambiguities |= AMBIGUITY_PERIOD;
+  /* A period may be the last value of a page. A number is a year only for lte and gt. */
+  if (c->bound.covers_period || (kind >= ISO_YEAR && kind <= ISO_DAY && c->bound.rule != BOUND_VALUE))
+    ambiguities |= AMBIGUITY_PERIOD;
   return ambiguities;
 }
 
@@ -197,7 +198,9 @@ static unsigned ambiguities_of_condition(struct marking *m, struct condition *c,
   struct field_use use = {0};
   find_use(scope.filter, c, &use);
   m->units += SEARCH_UNITS;
-  const unsigned of_range = condition_is_comparison(c) ? ambiguities_of_range(c, use) : 0;
+  unsigned of_range = condition_is_comparison(c) ? ambiguities_of_range(c, use) : 0;
+  if (c->bound.rule == BOUND_INSTANT && scope.steps_n == 0 && condition_is_on_id(c))
+    of_range |= AMBIGUITY_ID_ORDER;
   return c->excludes ? of_range | ambiguities_of_negation(m, c, scope, use) : of_range;
 }
 
@@ -281,9 +284,11 @@ static void mark_order(struct query *query, struct filter *filter) {
   for (; filter != NULL; filter = filter->next) {
     for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
       if (c->op == OPERATOR_OR) mark_order(query, c->filters);
-      if (c->bound.rule != BOUND_VALUE || !is_ordered_by(query, c)) continue;
-      assert(!c->is_negated); /* only a URL has such a bound, and it has no $not */
-      query->ambiguities = c->ambiguities = c->marked_ambiguities = AMBIGUITY_NUMBER;
+      const bool has_time_for_id = c->bound.rule == BOUND_INSTANT && condition_is_on_id(c) && !c->is_negated;
+      if ((c->bound.rule != BOUND_VALUE && !has_time_for_id) || !is_ordered_by(query, c)) continue;
+      assert(!c->is_negated); /* only a URL compares strings by value, and it has no $not */
+      c->ambiguities = c->marked_ambiguities = has_time_for_id ? AMBIGUITY_ID_ORDER : AMBIGUITY_NUMBER;
+      query->ambiguities |= c->ambiguities;
       query->ends_at_ambiguity = true;
     }
   }
@@ -446,6 +451,11 @@ void ambiguity_explain(const struct found_ambiguity *found, struct bytes *messag
         message, " gives one result by that string's value, and another by its text. To go by value, store "
                  "numbers, or name the documents with id:in. To go by text, where \"10\" "
                  "is less than \"9\", put the bound in double quotes.");
+  else if (found->kind == AMBIGUITY_ID_ORDER)
+    bytes_append_string(
+        message, " gives one result by that id's instant, and another by its text. Ids sort by their text. "
+                 "Write the bound in the form of the ids. If they have several, continue a query with after, "
+                 "and name the documents of a change with id:in.");
   else if (found->kind == AMBIGUITY_NO_DATE)
     bytes_append_string(message,
                         " is an ISO date or time, but that string is none, so only their bytes would count. "
@@ -464,6 +474,7 @@ void ambiguity_explain(const struct found_ambiguity *found, struct bytes *messag
   else
     bytes_append_string(
         message,
-        " includes that value, but the field also has the bound itself, which sorts before it. For the "
-        "whole period, use lt with the start of the next one. Otherwise use lt and eq with this bound.");
+        " takes that value, but the field also has the bound itself, and a sort puts that value beyond it. "
+        "For whole periods, use lt with the start of the next one, or gt with the one before. To stop at the "
+        "bound, name the documents with id:in.");
 }

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "base/calendar.h"
+#include "filter/instants.h"
 
 static struct slice text_of_bound(const struct condition *c) {
   return slice_of_bytes(&c->operands[0].text);
@@ -147,6 +148,22 @@ static bool begins_near_bound(const struct condition *c, struct slice text) {
   return distance >= -CALENDAR_DAY_S && distance < 2 * (int64_t)CALENDAR_DAY_S;
 }
 
+/* Returns true if the range lets the text's document match, though a sort puts it beyond the bound. A change
+ * up to the last value of a page would then take a document that the page lacks. */
+static bool sorts_beyond_bound(const struct condition *c, struct slice text, const struct iso_time *time) {
+  /* Two times with zones sort as they compare, apart from the spellings of one instant. */
+  if (time->kind == ISO_ZONED && c->bound.time.kind == ISO_ZONED) return false;
+  int in_range;
+  if (!compare_text(c, text, &in_range) || comparison_holds(c->op, in_range) == c->excludes) return false;
+
+  struct value_key value, bound;
+  if (!value_key_of_instant(&value, text, time)) value_key_of_text(&value, text);
+  if (!value_key_of_instant(&bound, text_of_bound(c), &c->bound.time))
+    value_key_of_text(&bound, text_of_bound(c));
+  return comparison_holds(c->op, slice_compare(value_key_slice(&value), value_key_slice(&bound))) ==
+         c->excludes;
+}
+
 static enum ambiguity ambiguity_of_text(const struct condition *c, struct slice text) {
   const struct slice bound = text_of_bound(c);
   int by_value;
@@ -160,14 +177,19 @@ static enum ambiguity ambiguity_of_text(const struct condition *c, struct slice 
   const bool is_unknown = time.kind == ISO_NONE || time.kind == ISO_OTHER;
   if (is_unknown && (c->ambiguities & AMBIGUITY_TIME_FORM) != 0 && begins_near_bound(c, text))
     return AMBIGUITY_TIME_FORM;
+  if ((c->ambiguities & AMBIGUITY_ID_ORDER) != 0 && time.kind == ISO_ZONED &&
+      comparison_holds(c->op, slice_compare(text, bound)) !=
+          comparison_holds(c->op, iso_time_compare(&time, &c->bound.time)))
+    return AMBIGUITY_ID_ORDER;
+  /* A bound is either a period or a time, so it has at most one of these marks. */
+  const enum ambiguity of_order = c->ambiguities & (AMBIGUITY_PERIOD | AMBIGUITY_ZONE);
+  if (of_order != 0 && sorts_beyond_bound(c, text, &time)) return of_order;
   if (!iso_time_is_date(&time)) {
     if ((c->ambiguities & AMBIGUITY_NO_DATE) == 0 || begins_like_date(text)) return 0;
     /* A value such as "never" does no harm where the range spares it. */
     return comparison_holds(c->op, slice_compare(text, bound)) != c->excludes ? AMBIGUITY_NO_DATE : 0;
   }
   if ((c->ambiguities & AMBIGUITY_NO_TIME) != 0) return AMBIGUITY_NO_TIME;
-  if ((c->ambiguities & AMBIGUITY_PERIOD) != 0 && text.n > bound.n && begins_with(text, bound))
-    return AMBIGUITY_PERIOD;
   return (c->ambiguities & AMBIGUITY_ZONE) != 0 && differs_in_utc(c, text, &time) ? AMBIGUITY_ZONE : 0;
 }
 
@@ -242,6 +264,8 @@ static void divide_around_days(const struct condition *c, struct text_division *
 
 static void divide_instants(const struct condition *c, uint32_t forms, struct text_division *d) {
   forms &= ~(UINT32_C(1) << FORM_WORD); /* these lie outside of all times */
+  /* Ids must also be compared by their text, which the bound's offset may put on another day. */
+  if ((c->ambiguities & AMBIGUITY_ID_ORDER) != 0) forms |= UINT32_C(1) << FORM_ZONED;
   if ((forms & ~(uint32_t)FORMS_UTC) != 0 || !bound_write_utc_second(c, d->texts[0])) {
     divide_around_days(c, d);
     return;
@@ -300,7 +324,11 @@ void bound_divide_texts(const struct condition *c, uint32_t forms, struct text_d
   } else {
     divide_at(c, all, cut_of_operator(c->op, text), d);
   }
-  if ((c->ambiguities & AMBIGUITY_NO_DATE) != 0 && (forms & ~(uint32_t)FORMS_ISO) != 0) open_matches(c, d);
+  /* An offset may move a time across the edge of a period. */
+  const bool may_cross_period = (c->ambiguities & AMBIGUITY_PERIOD) != 0 && (forms >> FORM_ZONED & 1) != 0;
+  const bool may_be_no_date =
+      (c->ambiguities & AMBIGUITY_NO_DATE) != 0 && (forms & ~(uint32_t)FORMS_ISO) != 0;
+  if (may_cross_period || may_be_no_date) open_matches(c, d);
 
   /* A date or a number may be ambiguous wherever the bound is. One open range then has them and all matches.
    */

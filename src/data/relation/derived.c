@@ -344,6 +344,10 @@ static bool read_keys(struct derived *d, struct query *query, uint64_t derived_p
     d->field_of_path[key->path] = (uint8_t)t.field;
     d->as_text |= bit_at(t.field);
     d->for_result |= d->fields[t.field].needs;
+    const struct derived_field *field = &d->fields[t.field];
+    if (field->kind != DERIVED_COMPUTED &&
+        path_names_id(field->kind == DERIVED_STORED ? &t.path : &field->part->of_path))
+      d->derivation.id_paths |= bit_at(key->path);
   }
   return true;
 }

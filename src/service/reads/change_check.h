@@ -11,8 +11,8 @@
  *   - The filter asks for a field's absence, and a match has a name that is one slip away. That is refused if
  *     no document has the field. Other documents' names do not count: without the similar name, a match would
  *     also meet the corrected filter.
- *   - lte takes a time within the day that is its bound. That is refused if a document has just that day,
- *     since the bound may then be the last value of a page that lacks the time. Months and years count too.
+ *   - A range whose bound is a day, month or year takes a value that sorts beyond it, as lte takes the times
+ *     of its day. That is refused if a document has the bound itself, which may be the last value of a page.
  */
 #ifndef CORACLE_READS_CHANGE_CHECK_H
 #define CORACLE_READS_CHANGE_CHECK_H
