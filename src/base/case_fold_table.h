@@ -1,4 +1,4 @@
-/* Unicode's simple case folding: the mappings with status C and S in CaseFolding.txt of Unicode 17.0.0.
+/* Unicode's simple case folding: the mappings with status C and S in CaseFolding.txt of Unicode 16.0.0.
  * The data is copyright Unicode, Inc., under the Unicode License: https://www.unicode.org/license.txt
  *
  * cmake/case_folds.py has written this file. Never change it: see base/case_fold.h. */

@@ -44,7 +44,7 @@ TEST(each_character_folds_as_in_utf8proc) {
 }
 
 /* Replicas and stored indexes depend on every single fold. */
-TEST(the_table_is_that_of_unicode_17) {
+TEST(the_table_is_that_of_unicode_16) {
   uint64_t changed = 0, hash = 0;
   for (uint32_t c = 0; c < CHARACTERS_N; c++) {
     changed += case_fold_character(c) != c;
