@@ -434,15 +434,43 @@ bool foreign_query_check_filter(const struct exchange *x, struct slice name, str
   return reject_with_translation(x, &message);
 }
 
+/* Takes PostgREST's .nullslast or SQL's NULLS FIRST off a sort key. Returns false if it has none. */
+static bool take_place_of_nulls(struct slice *key) {
+  static const char *const endings[] = {".nullsfirst", ".nullslast", " nulls first", " nulls last"};
+  for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
+    const size_t n = strlen(endings[i]);
+    if (key->n <= n || !slice_is_caseless((struct slice){key->at + key->n - n, n}, endings[i])) continue;
+    key->n -= n;
+    return true;
+  }
+  return false;
+}
+
+/* `field` is the key without the place of nulls. */
+static bool reject_place_of_nulls(const struct exchange *x, struct slice name, struct slice key,
+                                  struct slice field) {
+  const bool descends = slice_is_caseless(take_direction(&field), "desc") && field.at[0] != '-';
+  return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                        "The parameter %.*s would sort by a field called \"%.*s\". An order cannot choose "
+                        "the place of null, which "
+                        "is the least value; documents without the field come last. Write sort=%s%.*s for "
+                        "that order. To sort by "
+                        "a field of that name, write its path as a JSON pointer.",
+                        (int)name.n, name.at, (int)smaller_of(key.n, QUOTED_BYTES_MAX), key.at,
+                        descends ? "-" : "", (int)smaller_of(field.n, QUOTED_BYTES_MAX), field.at);
+}
+
 bool foreign_query_check_order(const struct exchange *x, struct slice name, struct slice value) {
   const bool reads_minus = slice_is(name, "sort");
   bool is_first = true;
   for (struct slice key; query_next_item(&value, &key); is_first = false) {
     struct slice field = key;
+    const bool is_pointer = key.n > 0 && key.at[reads_minus && key.n > 1 && key.at[0] == '-'] == '/';
+    if (is_pointer) continue;
+    if (take_place_of_nulls(&field)) return reject_place_of_nulls(x, name, key, field);
     const bool has_unread_minus = !reads_minus && key.n > 0 && key.at[0] == '-';
     const bool has_direction = take_direction(&field).n > 0 || (!is_first && is_direction(key));
-    const bool is_pointer = key.n > 0 && key.at[reads_minus && key.n > 1 && key.at[0] == '-'] == '/';
-    if (is_pointer || (!has_unread_minus && !has_direction)) continue;
+    if (!has_unread_minus && !has_direction) continue;
 
     struct bytes message = {0};
     bytes_printf(

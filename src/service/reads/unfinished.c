@@ -74,13 +74,63 @@ static bool check_match(const struct filling_check *f) {
   return passes;
 }
 
+/* Returns false if filling this path of the table can neither add, change nor remove a string. */
+static bool may_change_strings(const struct schema *schema, struct json_path path) {
+  const struct field_type *parent = schema_document_type(schema), *values = parent;
+  for (size_t i = 0; i < path.n; i++) {
+    parent = values;
+    values = field_type_of_step(schema, parent, &path.steps[i], true);
+  }
+  /* A removed or renamed field has no type. Times are converted, and containers may hold anything. */
+  if (values->kinds == 0 || (values->kinds & (KIND_TIME | KIND_DATE | KIND_ARRAY | KIND_OBJECT)) != 0)
+    return true;
+  if ((values->kinds & KIND_TEXT) == 0) return false;
+
+  /* Other strings stay as they are, so only the default matters. */
+  struct bytes defaults = {0}, name = {0};
+  struct slice value;
+  bytes_append_slice(&name, path.steps[path.n - 1].name);
+  const bool gets_no_string = field_type_append_new_object(schema, parent, &defaults) &&
+                              json_member(slice_of_bytes(&defaults), bytes_text(&name), &value) &&
+                              json_type(value) != JSON_STRING;
+  bytes_close(&defaults);
+  bytes_close(&name);
+  return !gets_no_string;
+}
+
+static bool filling_keeps_strings(const struct path_check *p, struct slice filling) {
+  struct bytes pointer = {0};
+  bool keeps = true;
+  struct json_cursor cursor = json_open(filling);
+  for (struct slice quoted; keeps && json_next_element(&cursor, &quoted); pointer.n = 0) {
+    struct json_paths paths = {0};
+    json_decode(quoted, &pointer);
+    keeps = json_paths_add(&paths, slice_of_bytes(&pointer)) == NULL &&
+            !may_change_strings(p->schema, paths.paths[0]);
+    json_paths_close(&paths);
+  }
+  bytes_close(&pointer);
+  return keeps;
+}
+
+/* Without `search`, q reads all strings of a document, and nothing else. */
+static bool check_all_strings(const struct filling_check *f) {
+  struct strict_schema strict = {0};
+  struct error ignored;
+  const enum schema_result result =
+      paths_check_declared(&strict, f->x, f->collection, filling_keeps_strings, f->filling, &ignored);
+  const bool keeps_strings = result == SCHEMA_VALID && strict.held.schema != NULL;
+  strict_schema_close(&strict);
+  return keeps_strings || check_path(f, (struct json_path){0});
+}
+
 static bool check_query(struct filling_check *f, const struct query *q) {
   if (!check_filter(f, q->filter)) return false;
   for (size_t i = 0; i < q->keys_n; i++)
     if (q->keys[i].derived.n == 0 && !check_path(f, q->paths.paths[q->keys[i].path])) return false;
   for (size_t i = 0; i < q->searched_n; i++)
     if (!check_field(f, &q->paths, q->searched[i])) return false;
-  if (q->words_n > 0 && q->searched_n == 0 && !check_path(f, (struct json_path){0})) return false;
+  if (q->words_n > 0 && q->searched_n == 0 && !check_all_strings(f)) return false;
   return !q->has_match || check_match(f);
 }
 

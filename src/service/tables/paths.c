@@ -110,7 +110,13 @@ const struct field_type *path_follow(const struct path_check *p, const struct fi
     const struct field_type *last = at;
     at = path_follow_step(p->schema, last, path, i, way);
     if (at->kinds != 0) continue;
-    if (p->error != NULL) refuse_unknown(p, from, path, way != PATH_BY_POSITION, last, i);
+    if (p->error == NULL) break;
+
+    /* A name looks into the elements of an array, so the array is not the mistake if they are objects. */
+    const struct field_type *elements = field_type_of_element(p->schema, last, FIELD_TYPE_ANY_ELEMENT);
+    const bool is_in_elements = way == PATH_BY_NAME && json_step_is_name(&path.steps[i]) &&
+                                (last->kinds & KIND_OBJECT) == 0 && (elements->kinds & KIND_OBJECT) != 0;
+    refuse_unknown(p, from, path, way != PATH_BY_POSITION, is_in_elements ? elements : last, i);
     break;
   }
   return at;

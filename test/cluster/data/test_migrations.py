@@ -84,7 +84,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
 
 @pytest.fixture
 def users(node: Node, request: pytest.FixtureRequest) -> Table:
-    table = Table(node, request.node.name[:50])
+    table = Table(node, request.node.name[:50].replace("[", "_").rstrip("]"))
     assert table.set(OLD).status == 201
     table.add_all(BEFORE)
     return table
@@ -180,6 +180,16 @@ def test_values_are_frozen_until_all_are_moved(users: Table) -> None:
     assert users.send("PUT", "/c", {"team": "t"}).status == 201
     assert users.set(NEW).json()["filled"] == 1
     users.check_moved_dependents()
+
+
+@pytest.mark.parametrize("new, status", [
+    ({"type": "boolean", "default": False}, 200), ({"type": ["string", "null"], "default": None}, 200),
+    ({"type": "string", "default": "basic"}, 409), ({"type": "array", "default": ["basic"]}, 409),
+], ids=["boolean", "null", "string", "array"])
+def test_q_waits_only_for_strings(users: Table, new: Any, status: int) -> None:
+    users.set_unfinished(OLD | {"properties": OLD["properties"] | {"plan": new}})
+    assert users.send("GET", "?plan:exists=true").code == "field_being_filled"
+    assert users.send("GET", "?q=a@x").status == status
 
 
 def test_an_unfinished_rename_can_be_taken_back(users: Table) -> None:

@@ -57,6 +57,7 @@ def leader(shared_trio):
     ("created:<lte>=2026-03-01", r"before it use (\w+)"),
     (f"day:ne=<{STORED}>", r'such as (".*")'),
     ("created:lt=<2026-03-01T12:00:00>", r'such as (".*")'),
+    ("<lines.skuu>:ne=oar", r'"lines.skuu" is unknown. Did you mean "(.*)"'),
     ("<_id>:ne=a", r'Did you mean "(.*)"'),
     ("n:eq=0&sort=<lines.*.sku>", r'write "(.*)"'),
     ('filter={"status":{"<ne>":["open"]}}', r"use in or (\w+)"),
