@@ -43,7 +43,7 @@ function makeBoards(size) {
 
   const author = { one: 'users', by: 'authorId', fields: 'id,name' };
   const label = { one: 'labels', by: 'labelId' };
-  const itsLabels = { many: 'cardLabels', by: 'cardId', fields: 'id', join: { label } };
+  const itsLabels = { many: 'cardLabels', by: 'cardId', fields: 'id,label', join: { label } };
   const hasComment = { $has: { many: 'comments', by: 'cardId' } };
   /** @param {number} userId */
   function isSharedWith(userId) {
@@ -90,7 +90,7 @@ function makeBoards(size) {
     },
     'the newest child of each': {
       read: () => ({
-        path: 'cards', filter: { listId: any(cards).listId }, sort: 'position', limit: 100, fields: 'id,title',
+        path: 'cards', filter: { listId: any(cards).listId }, sort: 'position', limit: 100, fields: 'id,title,latest',
         join: { latest: { first: 'comments', by: 'cardId', sort: '-created', join: { author } } },
       }),
     },
@@ -225,13 +225,15 @@ function makeForum(size) {
     'a page with three joins': {
       read: () => ({
         ...newestPosts,
+        fields: 'id,title,tags',
         filter: { channelId: any(posts).channelId, created: { lt: any(posts).created } },
         join: { author, tags: { one: 'tags', by: 'tagIds.*' }, votes: { count: 'votes', by: 'postId' } },
       }),
     },
     'an array of 200 ids': {
       read: () => ({
-        path: `channels/${any(channels).id}`, fields: 'name', join: { members: { one: 'people', by: 'memberIds.*' } },
+        path: `channels/${any(channels).id}`, fields: 'name,members',
+        join: { members: { one: 'people', by: 'memberIds.*' } },
       }),
     },
     'the newest of thousands': {

@@ -41,8 +41,8 @@ static void write_filter(struct fuzz_input *in, unsigned depth, struct bytes *ou
 static void write_joins(struct fuzz_input *in, unsigned depth, struct bytes *out) {
   static const char *const kinds[] = {"count", "one", "first", "many"}, *const totals[] = {"sum", "avg",
                                                                                            "min", "max"};
-  static const char *const totalled[] = {",'of':'n'", ",'of':'l'", ",'of':'l.r'", ",'of':'/l/*'"};
-  static const char *const options[] = {"", ",'fields':['id','j']", ",'sort':'-n'",
+  static const char *const totalled[] = {",'of':'n'", ",'of':'l'", ",'of':'l.r'", ",'of':'/l/0'"};
+  static const char *const options[] = {"", ",'fields':['id','j','k.n']", ",'sort':'-n'",
                                         ",'sort':'n,id','limit':2"};
   const unsigned n = depth < DEPTH_MAX ? fuzz_byte(in) % 3U : 0;
   append_json(out, ",'join':{");
@@ -100,11 +100,13 @@ static void apply(struct node *node, enum command_type type, struct slice id, st
                      &(struct command){.type = type, .collection = slice_of("c"), .id = id, .body = body});
 }
 
-/* The header Server-Timing may differ, since a $has changes its plan between two slices. */
+/* The header Server-Timing may differ, since a $has changes its plan between two slices. So may the document
+ * that a refusal names. */
 static struct reply read_twice(struct node *node, const struct bytes *body, size_t slice_units) {
   struct reply sliced = post_json(node, "/v1/reads", body, slice_units);
   const struct reply at_once = post_json(node, "/v1/reads", body, AT_ONCE);
-  FUZZ_CHECK(slice_equal(sliced.body, at_once.body));
+  FUZZ_CHECK(sliced.status == at_once.status &&
+             (sliced.status == 400 || slice_equal(sliced.body, at_once.body)));
   bytes_close(&sliced.text);
   return at_once;
 }

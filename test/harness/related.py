@@ -4,6 +4,7 @@ import json
 from collections.abc import Iterable
 from subprocess import CompletedProcess
 from typing import Any
+from urllib.parse import urlencode
 
 from client import Answer
 from lines import NDJSON, results_of
@@ -37,6 +38,16 @@ class Database:
         assert answer.status in (200, 404), answer.body
         return answer.json() if answer.status == 200 else None
 
+    def query(self, collection: str, **parameters: Any) -> Answer:
+        """A parameter that is no string is sent as JSON."""
+        texts = {name: each if isinstance(each, str) else json.dumps(each) for name, each in parameters.items()}
+        return self.send("GET", f"{collection}?{urlencode(texts)}")
+
+    def read(self, path: str, **parameters: Any) -> Answer:
+        """Sends one read to /v1/reads."""
+        body = json.dumps({"reads": [{"path": path} | parameters]})
+        return self.node.request("POST", "/v1/reads", body, self.headers)
+
     def delete(self, path: str) -> Answer:
         return self.send("DELETE", path)
 
@@ -60,6 +71,17 @@ class Database:
 
     def load(self, path: str, documents: Iterable[Document]) -> None:
         assert self.failures_of_import(path, documents)[:3] == []
+
+
+def refusal(answer: Answer) -> str:
+    """Returns the message of a response that must have status 400."""
+    assert answer.status == 400, answer.body
+    return str(answer.json()["detail"])
+
+
+def json_after(words: str, message: str) -> Any:
+    """Returns the JSON that a message shows behind these words."""
+    return json.JSONDecoder().raw_decode(message.split(words, 1)[1])[0]
 
 
 def send(node: Node, method: str, path: str, status: int, body: Any = None, **options: Any) -> Any:

@@ -38,9 +38,14 @@ void field_key_append(struct field_key *, const struct value_key *);
 size_t field_key_prefix_bytes(struct slice key, size_t parts);
 /* Returns true if the last part of a key, which has at least one, identifies its value exactly. */
 bool field_key_is_exact(struct slice key);
-/* Adds the form and the layout of each string in a whole key to the sets of its part (filter/instants.h). */
-void field_key_add_forms(struct slice key, bool is_caseless, uint32_t forms[INDEX_FIELDS_MAX],
-                         uint32_t layouts[INDEX_FIELDS_MAX]);
+/* Returns true for the ranks whose keys tell all that a sum needs: a number, null, or no value. */
+static inline bool key_rank_is_summable(uint8_t rank) {
+  return rank == KEY_NUMBER || rank == KEY_NULL || rank == KEY_MISSING;
+}
+/* Adds the form and the layout of each string in a whole key to the sets of its part (filter/instants.h).
+ * Returns a bit for each part that is not summable, or that the key lacks. */
+unsigned field_key_note_types(struct slice key, bool is_caseless, uint32_t forms[INDEX_FIELDS_MAX],
+                              uint32_t layouts[INDEX_FIELDS_MAX]);
 /* Moves the first part of *rest into *part. Returns false if no part is left. */
 bool field_key_take_part(struct slice *rest, struct value_key *part);
 

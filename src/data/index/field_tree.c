@@ -384,7 +384,8 @@ void field_tree_append_leaf(struct field_tree *tree, const struct field_group *g
                             const uint32_t *numbers) {
   struct field_node *leaf = new_leaf_from_groups(tree, groups, groups_n, numbers);
   for (size_t i = 0; i < groups_n; i++)
-    field_key_add_forms(groups[i].key, tree->is_caseless, tree->forms, tree->layouts);
+    tree->unsummable_parts |=
+        field_key_note_types(groups[i].key, tree->is_caseless, tree->forms, tree->layouts);
   if (tree->root == NULL) {
     tree->root = leaf;
     tree->entries = leaf->n;
@@ -601,7 +602,8 @@ void field_batch_apply(struct field_batch *batch) {
       remove_entry(c->tree, &probes[i], c->record->number);
     } else {
       insert_entry(c->tree, &probes[i], c->record->number);
-      field_key_add_forms(field_key_slice(&c->key), c->tree->is_caseless, c->tree->forms, c->tree->layouts);
+      c->tree->unsummable_parts |= field_key_note_types(field_key_slice(&c->key), c->tree->is_caseless,
+                                                        c->tree->forms, c->tree->layouts);
     }
   }
   batch->n = 0;

@@ -56,6 +56,8 @@ struct group_walk {
   const struct group_layout *layout; /* of plan.best */
   struct source uncertain;           /* what is left to the scan; it owns only its ranges */
   ARRAY_OF(struct ranks) ranges;     /* those that the walk takes of the index's values, ascending */
+  unsigned summed;                   /* bits: the parts of its keys that a sum or avg takes */
+  bool may_skip_groups;              /* no sum can meet an unfit value in them */
   uint64_t *members;                 /* the bitmap of plan.intersection; NULL: all entries match */
 
   /* The current pass over a tree. */
@@ -335,6 +337,7 @@ static bool read_totalled_parts(struct group_walk *w, struct ranks *ranks, struc
     }
     field_key_take_part(&rest, &parts[i]);
     const uint8_t type = parts[i].bytes[0];
+    if ((w->summed >> i & 1) != 0 && !key_rank_is_summable(type)) return false;
     if (type == KEY_CONTAINER || (rest.n == 0 && !value_key_is_exact(value_key_slice(&parts[i]))) ||
         (type == KEY_NUMBER && !decimal_takes_key(number_of_part(&parts[i]))))
       return false;
@@ -417,7 +420,8 @@ static void add_run_of_values(struct group_walk *w, struct ranks range, size_t *
   const bool is_whole = w->members == NULL && range.at < run->ranks.at && run->ranks.end < range.end;
   uint64_t count = run->ranks.end - run->ranks.at;
   groups->are_consecutive = is_one_group && bypasses_table(w);
-  if (groups->are_consecutive && is_whole && groups_skip(groups, count, l->ascends, budget)) return;
+  const bool may_skip = w->may_skip_groups && groups->are_consecutive && is_whole;
+  if (may_skip && groups_skip(groups, count, l->ascends, budget)) return;
 
   RARE_IF(w->members != NULL, "groups come from an intersection");
   RARE_IF(groups->are_consecutive, "groups bypass the table");
@@ -505,10 +509,26 @@ static void leave_to_scan(struct group_walk *w, struct range range) {
   *ARRAY_APPEND(w->uncertain.ranges, w->uncertain.ranges_n, w->uncertain.ranges_capacity) = range;
 }
 
+/* An unfit value fails a scan in any group. So the walk may skip the groups beyond the page only if the index
+ * shows that they have none. */
+static void find_summed_parts(struct group_walk *w) {
+  const struct grouping *g = w->groups->grouping;
+  w->may_skip_groups = true;
+  for (size_t column = g->fields_n + 1; column < g->columns_n; column++) {
+    if (column_types[g->columns[column].kind].accumulator != KEEPS_SUM) continue;
+    if (w->layout->totals == TOTALS_IN_KEYS)
+      w->summed |= 1U << w->layout->part_of[column];
+    else
+      w->may_skip_groups = false;
+  }
+  if ((w->summed & w->plan.best.index->values->unsummable_parts) != 0) w->may_skip_groups = false;
+}
+
 static void divide_ranges(struct group_walk *w, size_t *budget) {
   const struct source *source = &w->plan.source;
   const bool has_members = w->plan.best.method != GROUPS_BY_RANKS;
   const bool walks = !has_members || group_plan_prefers_walk(&w->plan);
+  find_summed_parts(w);
   begin_uncertain(w, source);
   for (const struct range *range = source->ranges; range < source->ranges + source->ranges_n; range++) {
     if (range->is_sure || has_members)

@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "filter/instants.h"
+#include "query/unfit.h"
 
 enum {
   BLOCK_BYTES = 64 * 1024,
@@ -395,6 +396,18 @@ static bool is_too_long(struct groups *g, struct slice value) {
   return g->scratch.n > GROUP_VALUE_BYTES_MAX;
 }
 
+static void reject_unfit_value(struct groups *g, struct slice value) {
+  const struct group_column *column = &g->grouping->columns[g->column];
+  const bool is_element = value.at != g->finder.found[column->field.path].at;
+  struct unfit_value unfit = {.kind = is_element ? UNFIT_ELEMENT : unfit_kind_of(value),
+                              .id = g->id,
+                              .field = g->grouping->paths.paths[column->field.path],
+                              .filter = "the filter"};
+  unfit.field.n += column->field.rest.n;
+  bytes_append_string(&g->error, column_types[column->kind].name);
+  unfit_explain(&unfit, &g->error);
+}
+
 static void collect_total_value(struct groups *g, union group_total *totals, struct slice value) {
   const struct group_column *column = &g->grouping->columns[g->column];
   union group_total *total = &totals[g->column - g->grouping->fields_n - 1];
@@ -403,6 +416,8 @@ static void collect_total_value(struct groups *g, union group_total *totals, str
   case KEEPS_SUM:
     if (g->numbers != NULL && g->numbers[column->field.path] != NULL)
       number_add_to_sum(g->numbers[column->field.path], &total->sum);
+    else if (type != JSON_NUMBER && type != JSON_NULL)
+      reject_unfit_value(g, value);
     else if (type == JSON_NUMBER && !g->has_counted)
       add_number(g, &total->sum, value);
     break;
@@ -659,6 +674,10 @@ static uint64_t find_simple_rows(const struct grouping *grouping, struct json_co
     if (c == grouping->fields_n) continue;
     if (grouping->columns[c].field.rest.n > 0) return 0;
     const struct json_column *column = columns.by_path[grouping->columns[c].field.path];
+    if (c > grouping->fields_n && !group_column_is_extreme(&grouping->columns[c])) {
+      rows = unfit_drop_rows(column, columns, rows);
+      continue;
+    }
     rows &= ~column->rows[ROWS_IN_ARRAYS];
     FOR_EACH_BIT (i, rows & column->rows[ROWS_TEXTS] & ~column->rows[ROWS_COPIED])
       if (column->positions[i].bytes > ROW_KEY_BYTES) rows &= ~bit_at(i);

@@ -46,7 +46,7 @@ struct group_cache_entry {
 
 struct groups {
   const struct grouping *grouping; /* not owned */
-  struct bytes error; /* if not empty, a limit was exceeded, and only groups_close() may follow */
+  struct bytes error; /* of a limit or an unfit value; if not empty, only groups_close() may follow */
   size_t n;           /* number of groups that were made; `order` counts the result */
   /* The caller may set this while groups_keep_few(). The next documents are in one group each, and a group
    * gets no more documents once another has begun. */

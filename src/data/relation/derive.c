@@ -1,5 +1,12 @@
 /* Finds the values of the derived fields (relation/derived.h) for one document of the root after the other.
- * It finds those of the filter first, so that a document which fails costs no further lookups. */
+ * It finds those of the filter first, so that a document which fails costs no further lookups.
+ *
+ * A field *fails* if it meets an unfit value (query/unfit.h), or a number with too many digits. Whether that
+ * fails the read must not depend on the plan. But an index may end a page early, where a scan sees every
+ * document. So the error comes at once only if each plan finds that field of all documents. Otherwise it is
+ * *deferred*: the document passes the conditions on derived fields, and a failed sort value comes before all
+ * numbers. The read then fails if that puts the document on the page, where its row meets the value again, or
+ * among those that the offset skips. */
 #include "relation/internal.h"
 
 enum { FIELD_UNITS = 4, KEPT_BLOCK_BYTES = 4096 };
@@ -18,12 +25,15 @@ struct deriver {
   uint64_t tested_n, passed_n; /* documents, by the conditions on derived fields */
   struct row_taker taker;      /* see deriver_row_taker() */
   struct groups *groups;       /* of that taker; not owned */
+  bool derives_all;            /* each plan finds the fields of all matches */
+  struct bytes deferred_error; /* the first one; owned */
+  struct id_map deferred_ids;  /* of the documents with such errors, if the read has an offset */
 
   /* The current document. */
-  const struct store_record *row; /* for deriver_compute_row(); NULL between two rows */
-  struct slice id;                /* as JSON */
-  uint64_t found, in_arrays;      /* sets of fields */
-  bool is_testing, has_passed;    /* the state of `evaluator` */
+  const struct store_record *row;    /* for deriver_compute_row(); NULL between two rows */
+  struct slice id;                   /* as JSON */
+  uint64_t found, in_arrays, failed; /* sets of fields */
+  bool is_testing, has_passed;       /* the state of `evaluator` */
   struct bytes id_storage;
 
   /* A new deriver clears only the fields above. */
@@ -40,6 +50,66 @@ struct deriver {
 
 /* A join's value is only tested for null, so this stands for any document. */
 static const char any_document[] = "{}";
+
+/* ---- Failed fields ---- */
+
+static struct slice current_id(struct deriver *v) {
+  return v->row != NULL ? store_record_id(v->row) : id_named_by(v->id, &v->id_storage);
+}
+
+/* Notes that a field has failed. Returns the text that gets its error, or NULL if an earlier error stands. */
+static struct bytes *fail_field(struct deriver *v, size_t field) {
+  const struct derived *d = v->derived;
+  struct relation_run *run = d->all->run;
+  v->values[field] = slice_of("null");
+  v->failed |= bit_at(field);
+
+  const bool decides_count = run->counts && (d->for_filter & bit_at(field)) != 0;
+  const bool is_deferred = v->row == NULL && !v->derives_all && !decides_count;
+  if (is_deferred && d->all->parts[0]->selection->offset > 0) id_map_add(&v->deferred_ids, current_id(v));
+  struct bytes *error = is_deferred ? &v->deferred_error : &run->error;
+  return error->n == 0 ? error : NULL;
+}
+
+/* Names the document that stores the operand. For the result of a min or max, that is the root's. */
+static void explain_unfit_operand(struct deriver *v, struct bytes *error) {
+  const struct derived_field *f = &v->derived->fields[v->operands.unfit_field];
+  struct unfit_value unfit = {.kind = v->operands.unfit_kind, .id = current_id(v)};
+  struct bytes label = {0}, filter = {0}, id = {0};
+  struct json_step name = {.index = SIZE_MAX};
+  if (f->kind == DERIVED_JOINED) {
+    part_append_label(f->part, &label);
+    name.name = slice_of_bytes(&label);
+    unfit.field = (struct json_path){&name, 1};
+  } else if (f->owner == NO_FIELD) {
+    unfit.field = f->part->derived_paths->paths[f->number];
+    unfit.filter = "the filter";
+  } else {
+    struct slice value = {0};
+    json_member(f->part->run->cells.at[v->cells_at[f->owner]], "id", &value);
+    unfit.id = id_named_by(value, &id);
+    unfit.collection = part_collection(f->part);
+    unfit.field = f->part->derived_paths->paths[f->number];
+    part_append_label(f->part, &label);
+    bytes_printf(&filter, "the filter of the join \"%s\"", bytes_text(&label));
+    /* With a filter, `first` would take another child. */
+    if (f->part->kind == PART_ONE) unfit.filter = bytes_text(&filter);
+  }
+  unfit_explain(&unfit, error);
+  bytes_close(&label);
+  bytes_close(&filter);
+  bytes_close(&id);
+}
+
+bool deriver_has_deferred(const struct deriver *v, const struct store_record *match) {
+  return v != NULL && v->deferred_error.n > 0 &&
+         id_map_find(&v->deferred_ids, store_record_id(match)) != NULL;
+}
+
+void deriver_raise_deferred(const struct deriver *v) {
+  struct bytes *error = &v->derived->all->run->error;
+  if (error->n == 0) bytes_append_slice(error, slice_of_bytes(&v->deferred_error));
+}
 
 /* ---- Single fields. Each returns false if the budget ran out. ---- */
 
@@ -72,12 +142,15 @@ static bool find_joined(struct deriver *v, size_t field, size_t *budget) {
   if (!join_fetch_by_id(f->part, id, &result, budget)) return false;
   v->values[field] = part_is_total(f->part) ? part_total_text(f->part, result, budget)
                                             : slice_of_u64(result.n, v->texts[field]);
+  struct bytes *error = v->values[field].at == NULL ? fail_field(v, field) : NULL;
+  if (error != NULL) part_explain_total(f->part, result, error);
   return true;
 }
 
 static void compute(struct deriver *v, size_t field, size_t *budget) {
   const struct computed_field *c = &v->derived->computed[v->derived->fields[field].number];
   struct number *result = &v->operands.numbers[field];
+  v->operands.in_arrays = v->in_arrays;
   const enum expression_result outcome = expression_evaluate(c->expression, &v->operands, result, budget);
   if (outcome == RESULT_IS_NUMBER) {
     /* Operands and sums take the number itself, so most computed fields of groups need no text. */
@@ -88,14 +161,18 @@ static void compute(struct deriver *v, size_t field, size_t *budget) {
   }
   v->values[field] = slice_of("null");
 
-  struct bytes *error = &v->derived->all->run->error;
-  if (outcome != RESULT_IS_TOO_LARGE || error->n > 0) return;
-  const struct slice id = v->row != NULL ? store_record_id(v->row) : id_named_by(v->id, &v->id_storage);
-  bytes_printf(
-      error,
-      "In the document \"%.*s\", the computed field %.*s has a number with more than %d digits before "
-      "the decimal point. Leave the document out with a filter.",
-      (int)id.n, id.at, (int)c->quoted_name.n, c->quoted_name.data, DECIMAL_DIGITS_MAX);
+  struct bytes *error = outcome != RESULT_IS_NULL ? fail_field(v, field) : NULL;
+  if (error == NULL) return;
+  bytes_printf(error, "The computed field %.*s", (int)c->quoted_name.n, c->quoted_name.data);
+  if (outcome == RESULT_IS_UNFIT) {
+    explain_unfit_operand(v, error);
+    return;
+  }
+  const struct slice id = current_id(v);
+  bytes_printf(error,
+               " has a number with more than %d digits before the decimal point in the document \"%.*s\". "
+               "Leave the document out with a filter.",
+               DECIMAL_DIGITS_MAX, (int)id.n, id.at);
 }
 
 /* Finds a set of fields that has all which they need. Those of the root are found already. */
@@ -121,6 +198,7 @@ static bool find_fields(struct deriver *v, uint64_t fields, size_t *budget) {
 static void begin_document(struct deriver *v) {
   v->found = 0;
   v->in_arrays = 0;
+  v->failed = 0;
   v->search.document = (struct slice){0};
   v->is_testing = false;
   v->has_passed = v->derived->rest.filter == NULL;
@@ -151,6 +229,7 @@ static enum evaluation test_rest(struct deriver *v, struct slice document, size_
   const struct derived *d = v->derived;
   if (!v->is_testing) {
     if (!find_fields(v, d->for_filter, budget)) return EVALUATION_MORE;
+    if (v->failed != 0) return EVALUATION_HOLDS;
     v->evaluator.finder.in_arrays = 0;
     FOR_EACH_BIT (path, d->rest_paths) give_value(v, d->field_of_path[path], &v->evaluator.finder, path);
     json_finder_end(&v->evaluator.finder);
@@ -170,6 +249,13 @@ static inline enum evaluation derive(struct deriver *v, struct slice document, s
   return find_fields(v, v->derived->for_result, budget) ? EVALUATION_HOLDS : EVALUATION_MORE;
 }
 
+/* No number that a read can compute lies beyond those for a failed value. */
+static struct slice sort_value(const struct deriver *v, const struct query_key *key) {
+  const size_t field = v->derived->field_of_path[key->path];
+  if ((v->derived->fields[field].needs & v->failed) == 0) return v->values[field];
+  return slice_of(key->descends ? "1e999" : "-1e999");
+}
+
 static enum evaluation evaluate(struct derivation *derivation, struct evaluator *e, bool is_new,
                                 size_t *budget) {
   const struct derived *d = CONTAINER_OF(derivation, struct derived, derivation);
@@ -184,7 +270,7 @@ static enum evaluation evaluate(struct derivation *derivation, struct evaluator 
   const enum evaluation evaluation = derive(v, e->document, budget);
   if (evaluation != EVALUATION_HOLDS) return evaluation;
   for (const struct query_key *key = e->query->keys; key < e->query->keys + e->query->keys_n; key++)
-    if (key->derived.n > 0) e->finder.found[key->path] = v->values[d->field_of_path[key->path]];
+    if (key->derived.n > 0) e->finder.found[key->path] = sort_value(v, key);
   return EVALUATION_HOLDS;
 }
 
@@ -349,7 +435,8 @@ bool deriver_compute_row(struct deriver *v, const struct store_record *record, s
   assert(v->row == record);
   if ((stored & ~v->found) != 0) {
     if (!json_finder_step(&v->search.finder, budget)) return false;
-    FOR_EACH_BIT (i, stored) v->values[i] = v->search.finder.found[d->fields[i].number];
+    FOR_EACH_BIT (i, stored)
+      set_stored(v, i, cell_of_path(&v->search.finder, d->fields[i].number), store_record_body(record));
     v->found = stored;
   }
   if (!find_fields(v, d->for_rows, budget)) return false;
@@ -372,7 +459,11 @@ struct deriver *deriver_new(struct derived *d) {
   evaluator_open(&v->evaluator, &d->rest);
   v->evaluator.origins = v->origins;
 
-  const struct query *query = &d->all->parts[0]->selection->query;
+  const struct selection *selection = d->all->parts[0]->selection;
+  const struct query *query = &selection->query;
+  /* No index has the order of a derived number. */
+  v->derives_all = selection->grouping != NULL || (query->keys_n > 0 && is_temporary_key(d, &query->keys[0]));
+  v->deferred_ids.seed = d->all->seed;
   d->derivation.evaluate = evaluate;
   d->derivation.prepare = prepare;
   for (size_t i = 0; i < query->keys_n; i++)
@@ -381,7 +472,7 @@ struct deriver *deriver_new(struct derived *d) {
 }
 
 size_t deriver_bytes(const struct deriver *v) {
-  return v != NULL ? sizeof *v + v->kept_bytes : 0;
+  return v != NULL ? sizeof *v + v->kept_bytes + id_map_bytes(&v->deferred_ids) : 0;
 }
 
 void deriver_free(struct deriver *v) {
@@ -394,5 +485,7 @@ void deriver_free(struct deriver *v) {
   operand_values_clear(&v->operands);
   evaluator_close(&v->evaluator);
   bytes_close(&v->id_storage);
+  bytes_close(&v->deferred_error);
+  id_map_clear(&v->deferred_ids);
   free(v);
 }

@@ -153,7 +153,8 @@ static bool follow(struct derived *d, struct json_path whole, size_t rest_n, str
 
   /* A cursor or a group would show a field that the join leaves out. */
   if (t->owner->outer != NULL && !join_shows(t->owner, t->path))
-    return refuse(whole, fault, "names a field that its join leaves out. Add it to the fields of the join.");
+    return refuse(whole, fault, "names a field that its join leaves out. Add it to %s.",
+                  t->owner->has_outer_fields ? "fields" : "the fields of the join");
   t->is_through_one |= t->owner->outer != NULL && t->owner->kind == PART_ONE;
   t->field = include_stored(d, t->field, (struct json_path){t->path.steps, t->path.n - rest_n});
   return t->field != NO_FIELD || refuse_too_many(fault);

@@ -158,11 +158,20 @@ void operand_values_clear(struct operand_values *v) {
   v->parsed = 0;
 }
 
+static enum expression_result judge_other_value(struct operand_values *v, size_t field) {
+  const struct slice text = v->texts[field];
+  const bool is_in_array = (v->in_arrays & bit_at(field)) != 0;
+  if (!is_in_array && (text.at == NULL || json_type(text) == JSON_NULL)) return RESULT_IS_NULL;
+  v->unfit_field = field;
+  v->unfit_kind = is_in_array ? UNFIT_PATH : unfit_kind_of(text);
+  return RESULT_IS_UNFIT;
+}
+
 static enum expression_result read_field(struct operand_values *v, size_t field, struct number *result,
                                          size_t *budget) {
   if ((v->parsed & bit_at(field)) == 0) {
     const struct slice text = v->texts[field];
-    if (text.at == NULL || json_type(text) != JSON_NUMBER) return RESULT_IS_NULL;
+    if (text.at == NULL || json_type(text) != JSON_NUMBER) return judge_other_value(v, field);
     budget_spend(budget, text.n);
     if (!number_read(&v->numbers[field], text)) return RESULT_IS_TOO_LARGE;
     v->parsed |= bit_at(field);

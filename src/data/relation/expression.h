@@ -1,11 +1,13 @@
 /* The expressions of computed fields and of sums, such as {"times":["quantity",{"minus":[1,"discount"]}]}.
  *
  * An operand is a path, a number or an expression. The arithmetic is that of query/number.h. An operand that
- * is no number makes the result null, except in ifNull, which takes its first operand that is a number. */
+ * is null or missing makes the result null, except in ifNull, which takes its first other operand. Any other
+ * value that is no number is unfit (query/unfit.h). Operands behind the one that decides are not read. */
 #ifndef CORACLE_RELATION_EXPRESSION_H
 #define CORACLE_RELATION_EXPRESSION_H
 
 #include "query/number.h"
+#include "query/unfit.h"
 #include "json/paths.h"
 
 enum { EXPRESSION_OPERANDS_MAX = 64 }; /* in all expressions of a read, at any depth */
@@ -43,15 +45,18 @@ struct path_reader {
 const struct expression *expression_read(struct expressions *, struct slice json, struct path_reader *,
                                          struct bytes *fault);
 
-/* The values of the fields for one document. Each is parsed at most once. Set `texts` and `parsed` first. */
+/* The values of the fields for one document. Each is parsed at most once. Set the first three first. */
 struct operand_values {
   const struct slice *texts; /* JSON, by the number of the field; .at is NULL for a missing one; not owned */
+  uint64_t in_arrays;        /* bits: the fields whose paths lead through an array */
   uint64_t parsed;           /* bits: the fields that `numbers` has */
+  size_t unfit_field;        /* set with RESULT_IS_UNFIT, as is the next */
+  enum unfit_kind unfit_kind;
   struct number numbers[64]; /* owned */
 };
 void operand_values_clear(struct operand_values *);
 
-enum expression_result { RESULT_IS_NUMBER, RESULT_IS_NULL, RESULT_IS_TOO_LARGE };
+enum expression_result { RESULT_IS_NUMBER, RESULT_IS_NULL, RESULT_IS_TOO_LARGE, RESULT_IS_UNFIT };
 /* Sets *result, which the caller closes, only for RESULT_IS_NUMBER. */
 enum expression_result expression_evaluate(const struct expression *, struct operand_values *,
                                            struct number *result, size_t *budget);

@@ -22,7 +22,10 @@ union total {
   struct {
     struct number sum; /* owned */
     uint64_t numbers_n;
-    bool is_too_large; /* that fails the read only if it uses this total, since a sweep finds others too */
+    /* These fail the read only if it uses this total, since a sweep finds others too. */
+    bool is_too_large;
+    uint8_t unfit_path, unfit_kind;         /* among the paths of the part's query; an enum unfit_kind */
+    const struct store_record *unfit_child; /* the view's; NULL if no child has an unfit value */
   };
   struct slice extreme; /* in a document */
 };
@@ -140,6 +143,8 @@ struct relation_run {
   struct deriver *deriver;   /* owned; NULL without derived fields */
   struct parent_walk *walk;  /* owned, or NULL */
   bool has_considered_walk;
+  bool counts;          /* the root's scan counts all matches */
+  bool skips_failure;   /* its offset has skipped a document with a deferred error; see derive.c */
   bool is_grouping;     /* the groups have begun with the scan's latest match */
   uint32_t checks_in;   /* so many documents pass before relations_limit_memory() looks again */
   uint32_t work_factor; /* the root's scan will take about so many times its work so far; at least 1 */
@@ -236,14 +241,14 @@ bool join_fetch_by_id(struct part *, struct slice id, struct document_span *, si
 /* Adds the values of a match. The evaluator has its fields, but lacks its text if columns have decided it. */
 bool total_add_match(struct part *, union total *, const struct evaluator *, const struct store_record *match,
                      size_t *budget);
-/* Adds one value that is no array. A min or max keeps pointing to it. */
-void total_add_value(struct part *, union total *, struct slice value, size_t *budget);
-/* Adds the result of the part's expression. `values` has those of its query's paths. */
-void total_add_expression(struct part *, union total *, const struct slice values[], size_t *budget);
+/* Adds a child of a sum or avg by the values of its query's paths. Each is a number or null. */
+void total_add_numbers(struct part *, union total *, const struct slice values[], size_t *budget);
 void total_add(struct part *, union total *, const union total *other, size_t *budget);
 void total_close(const struct part *, union total *);
-/* Returns the JSON of the total that the latest probe has found. A number lasts until the next probe. */
+/* Returns the JSON of the total that the latest probe has found. A number lasts until the next probe. The
+ * text is missing if the total has no value, and part_explain_total() then appends the error. */
 struct slice part_total_text(struct part *, struct document_span result, size_t *budget);
+void part_explain_total(const struct part *, struct document_span result, struct bytes *error);
 void part_close_totals(const struct part *, union total *, size_t n);
 
 /* ---- cells.c ---- */
@@ -275,6 +280,10 @@ void deriver_begin_grouping(struct deriver *, struct groups *, struct slice id);
 /* Returns a taker that tests and groups simple rows without their documents, or NULL if the read allows none.
  * The scan counts the rows that fail here as given too. */
 struct row_taker *deriver_row_taker(struct deriver *, struct groups *);
+/* Returns true if the scan has deferred an error for this match. It knows that only with an offset. */
+bool deriver_has_deferred(const struct deriver *, const struct store_record *);
+/* Fails the run with the first deferred error. */
+void deriver_raise_deferred(const struct deriver *);
 /* Finds the computed fields of a document. Call it with the same document until it is done. */
 bool deriver_compute_row(struct deriver *, const struct store_record *, size_t *budget);
 /* Returns one of them as JSON. */

@@ -5,6 +5,7 @@
 
 #include "base/list.h"
 #include "relation/derived.h"
+#include "relation/join_fields.h"
 #include "relation/run.h"
 
 enum {
@@ -50,9 +51,7 @@ void part_append_label(const struct part *part, struct bytes *out) {
   bytes_append_slice(out, part->is_has ? slice_of("$has") : slice_of_bytes(&part->name));
 }
 
-/* The format continues a sentence whose subject is the part. Returns false. */
-__attribute__((format(printf, 3, 4))) static bool refuse(const struct part *part, struct bytes *fault,
-                                                         const char *format, ...) {
+bool part_refuse(const struct part *part, struct bytes *fault, const char *format, ...) {
   char rest[256];
   va_list arguments;
   va_start(arguments, format);
@@ -125,10 +124,10 @@ static bool find_options(const struct part *part, struct slice object, struct sl
   }
   bytes_close(&text);
   return i < OPTIONS ||
-         refuse(part, fault, "has the unknown option %.*s. It takes %s.",
-                (int)smaller_of(name.n, SHOWN_BYTES_MAX), name.at,
-                part->is_has ? "one or many, by and filter"
-                             : JOIN_KINDS ", and by, of, filter, fields, sort, limit and join");
+         part_refuse(part, fault, "has the unknown option %.*s. It takes %s.",
+                     (int)smaller_of(name.n, SHOWN_BYTES_MAX), name.at,
+                     part->is_has ? "one or many, by and filter"
+                                  : JOIN_KINDS ", and by, of, filter, fields, sort, limit and join");
 }
 
 static bool read_kind(struct part *part, const struct slice options[OPTIONS], struct bytes *fault) {
@@ -140,19 +139,19 @@ static bool read_kind(struct part *part, const struct slice options[OPTIONS], st
   }
   const bool has_kind = given_n == 1 && (!part->is_has || part->kind <= PART_MANY);
   return (has_kind && decode_text(part, options[part->kind], &part->collection)) ||
-         refuse(part, fault,
-                "must name one collection with %s, as in {\"many\":\"cards\",\"by\":\"listId\"}.",
-                part->is_has ? "one or many" : JOIN_KINDS);
+         part_refuse(part, fault,
+                     "must name one collection with %s, as in {\"many\":\"cards\",\"by\":\"listId\"}.",
+                     part->is_has ? "one or many" : JOIN_KINDS);
 }
 
 static bool read_by(struct part *part, struct slice value, struct bytes *fault) {
   if (!decode_text(part, value, &part->by))
-    return refuse(part, fault, "needs the referring field in by, as in \"by\":\"listId\".");
+    return part_refuse(part, fault, "needs the referring field in by, as in \"by\":\"listId\".");
   const struct slice by = slice_of_bytes(&part->by), name = slice_of_bytes(&part->name);
   struct json_paths parsed;
   parsed.n = 0;
   const char *wrong = json_paths_add(&parsed, by);
-  if (wrong != NULL) return refuse(part, fault, "has a path in by that %s.", wrong);
+  if (wrong != NULL) return part_refuse(part, fault, "has a path in by that %s.", wrong);
   part->by_path = parsed.paths[0];
   struct json_path path = part->by_path;
   const bool is_id = path.n == 1 && slice_is(path.steps[0].name, "id");
@@ -163,9 +162,10 @@ static bool read_by(struct part *part, struct slice value, struct bytes *fault) 
     paths->paths[paths->n++] = path;
   }
   if (hides_field && !part->is_has)
-    return refuse(part, fault,
-                  "needs another name: its result stands in the document, so the name cannot be id or the "
-                  "field in by.");
+    return part_refuse(
+        part, fault,
+        "needs another name: its result stands in the document, so the name cannot be id or the "
+        "field in by.");
   return part->kind == PART_ONE || is_id ||
          query_add_id_test(&part->selection->query, by, &part->refers, fault);
 }
@@ -196,16 +196,18 @@ static bool read_child_operand(struct path_reader *reader, struct json_path path
 
 static bool read_of_expression(struct part *part, struct slice value, struct bytes *fault) {
   if (!part_gives_number(part))
-    return refuse(part, fault, "needs a stored field in of. Only sum and avg take an expression there.");
+    return part_refuse(part, fault, "needs a stored field in of. Only sum and avg take an expression there.");
   struct child_reader reader = {{read_child_operand}, part};
   const size_t fault_n = fault->n;
-  refuse(part, fault, "has a wrong expression in of. ");
+  part_refuse(part, fault, "has a wrong expression in of. ");
   part->of_expression = expression_read(relations_expressions(part->all), value, &reader.reader, fault);
   if (part->of_expression != NULL) fault->n = fault_n;
   return part->of_expression != NULL;
 }
 
 static bool read_of(struct part *part, struct slice value, struct bytes *fault) {
+  bytes_append_slice(&part->of_json, value);
+  part->all->bytes += value.n;
   if (value.at != NULL && json_type(value) == JSON_OBJECT) return read_of_expression(part, value, fault);
   struct json_paths *paths = &part->selection->query.paths;
   struct bytes text = {0};
@@ -214,8 +216,8 @@ static bool read_of(struct part *part, struct slice value, struct bytes *fault) 
   if (has_text && path_looks_like_formula(slice_of_bytes(&text)))
     wrong = "looks like a formula. Write that as JSON, as in \"of\":{\"times\":[\"quantity\",\"price\"]}";
   bytes_close(&text);
-  if (!has_text) return refuse(part, fault, "needs the children's field in of, as in \"of\":\"total\".");
-  if (wrong != NULL) return refuse(part, fault, "has a path in of that %s.", wrong);
+  if (!has_text) return part_refuse(part, fault, "needs the children's field in of, as in \"of\":\"total\".");
+  if (wrong != NULL) return part_refuse(part, fault, "has a path in of that %s.", wrong);
 
   part->of_path = paths->paths[paths->n - 1];
   part->of = (struct query_field){paths->n - 1, json_path_split(&paths->paths[paths->n - 1])};
@@ -246,8 +248,8 @@ static bool read_list(struct part *part, enum option option, struct slice value,
     is_valid = decode_text(part, value, &list);
   }
   if (!is_valid)
-    refuse(part, fault, "needs a string or an array of strings in %s, of at most %s bytes.",
-           option_names[option], GROUPED(TEXT_BYTES_MAX));
+    part_refuse(part, fault, "needs a string or an array of strings in %s, of at most %s bytes.",
+                option_names[option], GROUPED(TEXT_BYTES_MAX));
   else if (list.data != NULL)
     is_valid = option == OPTION_SORT ? query_set_order(query, slice_of_bytes(&list), fault)
                                      : query_set_fields(query, slice_of_bytes(&list), fault);
@@ -257,13 +259,13 @@ static bool read_list(struct part *part, enum option option, struct slice value,
 
 static bool read_option(struct part *part, enum option option, struct slice value, struct bytes *fault) {
   if (!takes_option(part, option))
-    return refuse(part, fault, "takes no %s with %s. Leave it out.", option_names[option],
-                  option_names[part->kind]);
+    return part_refuse(part, fault, "takes no %s with %s. Leave it out.", option_names[option],
+                       option_names[part->kind]);
   if (option == OPTION_FILTER) return add_filter(part, value, fault);
   if (option == OPTION_JOIN) return add_joins(part, value, fault);
   if (option == OPTION_LIMIT)
     return slice_to_u64(value, &part->limit) ||
-           refuse(part, fault, "needs a whole number from 0 on in limit.");
+           part_refuse(part, fault, "needs a whole number from 0 on in limit.");
   return read_list(part, option, value, fault);
 }
 
@@ -363,28 +365,23 @@ bool part_adds_field(const struct part *part, const struct json_path *path) {
          (part != NULL && part->outer == NULL && derived_find_computed(part->all->derived, path) != NULL);
 }
 
-static bool check_paths(const struct part *part, bool names_columns, struct bytes *fault) {
+static bool check_paths(const struct part *part, struct bytes *fault) {
   const struct query *query = &part->selection->query;
   for (size_t i = 0; part->outer != NULL && i < query->paths.n; i++) {
     const struct part *join = part_find_join(part, &query->paths.paths[i]);
     if (join != NULL)
-      return refuse(join, fault,
-                    "cannot be used to filter or sort within another join. Filter there with $has. If you "
-                    "mean a stored field, give the join another name.");
+      return part_refuse(
+          join, fault,
+          "cannot be used to filter or sort within another join. Filter there with $has. If you "
+          "mean a stored field, give the join another name.");
   }
   for (size_t i = 0; i < part->parent_paths.n; i++) {
     const struct part *join = part_find_join(part, &part->parent_paths.paths[i]);
     if (join != NULL)
-      return refuse(join, fault,
-                    "cannot be used in the by of another join. Put the other join inside it. If you mean a "
-                    "stored field, give the join another name.");
-  }
-  for (size_t i = 0; i < query->fields.n; i++) {
-    const struct part *join = part_find_join(part, &query->fields.paths[i]);
-    if (join != NULL && query->fields.paths[i].n > 1 && !(names_columns && part->outer == NULL))
-      return refuse(join, fault,
-                    "is not limited by the outer fields. Give the join its own fields, as in "
-                    "{\"one\":\"users\",\"by\":\"ownerId\",\"fields\":\"name\"}.");
+      return part_refuse(
+          join, fault,
+          "cannot be used in the by of another join. Put the other join inside it. If you mean a "
+          "stored field, give the join another name.");
   }
   return true;
 }
@@ -392,13 +389,15 @@ static bool check_paths(const struct part *part, bool names_columns, struct byte
 bool relations_finish(struct relations *all, struct slice compute, bool names_columns, struct bytes *fault) {
   for (size_t i = 0; i < all->n; i++) {
     const struct part *part = all->parts[i];
-    if (!check_paths(part, names_columns, fault)) return false;
+    if (!check_paths(part, fault)) return false;
     if (names_columns && i > 0 && !part->is_has && part_gives_array(part))
-      return refuse(part, fault,
-                    "has many documents, but a row of CSV has one value in each column. Export the children "
-                    "with their parent, join their count or sum, or export NDJSON.");
+      return part_refuse(
+          part, fault,
+          "has many documents, but a row of CSV has one value in each column. Export the children "
+          "with their parent, join their count or sum, or export NDJSON.");
   }
-  return derived_read(all, compute, names_columns, fault);
+  return join_fields_pass_down(all, names_columns, fault) &&
+         derived_read(all, compute, names_columns, fault) && join_fields_require(all, names_columns, fault);
 }
 
 bool relations_extend_rows(const struct relations *all) {
@@ -439,6 +438,7 @@ void relations_free(struct relations *all) {
     bytes_close(&part->quoted_name);
     bytes_close(&part->collection);
     bytes_close(&part->by);
+    bytes_close(&part->of_json);
     free(part);
   }
   free(all);

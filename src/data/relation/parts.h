@@ -47,7 +47,9 @@ struct part {
   struct bytes collection, by;    /* owned */
   struct json_path by_path;       /* all steps of `by`; owned */
   struct selection *selection;    /* its filter, order and fields; owned, except by the root */
-  uint64_t limit;                 /* of the documents for each outer document */
+  bool has_outer_fields; /* its fields come from those of its outer part; see relation/join_fields.h */
+  bool is_named_whole;   /* those have its bare name */
+  uint64_t limit;        /* of the documents for each outer document */
 
   struct id_test has;    /* for $has: its condition in the outer part's filter */
   struct id_test refers; /* for children: a condition on `by` in its own filter, unless `by` is the id */
@@ -55,6 +57,7 @@ struct part {
   struct part *joins, *next_join; /* its first join, and the next one of its outer part; or NULL */
   struct query_field parent;      /* for a join with `one`: its `by` among the outer part's parent_paths */
 
+  struct bytes of_json;     /* for a total: its `of` as the client wrote it; owned */
   struct query_field of;    /* for a total: its field among the paths of its query, which owns the steps */
   struct json_path of_path; /* all those steps */
   const struct expression *of_expression; /* a sum or avg may have this instead; its fields are such paths */
@@ -108,7 +111,7 @@ void relations_free(struct relations *); /* accepts NULL */
 bool relations_add_filter(struct relations *, struct slice filter, struct bytes *fault);
 bool relations_add_joins(struct relations *, struct slice joins, struct bytes *fault);
 /* Call this once the root's query and grouping are complete. `compute` may be missing. With
- * `names_columns`, the root's fields may lead into joins, as the columns of CSV do. */
+ * `names_columns`, the root's fields are the columns of CSV. */
 bool relations_finish(struct relations *, struct slice compute, bool names_columns, struct bytes *fault);
 /* Returns the memory for the read's expressions, and creates it on first use. */
 struct expressions *relations_expressions(struct relations *);
@@ -147,5 +150,8 @@ static inline bool part_gives_number(const struct part *part) {
 
 /* Appends the names from the root down to the part, such as lists.cards.$has. */
 void part_append_label(const struct part *, struct bytes *out);
+/* The format continues a sentence whose subject is the part. Returns false. */
+__attribute__((format(printf, 3, 4))) bool part_refuse(const struct part *, struct bytes *fault,
+                                                       const char *format, ...);
 
 #endif

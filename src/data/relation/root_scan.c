@@ -25,16 +25,31 @@ static enum scan_result scan_stretch(struct relations *all, struct scan *scan, s
 
 enum scan_result relations_scan_page(struct relations *all, struct scan *scan, bool *has_restarted,
                                      size_t *budget) {
+  struct relation_run *run = all->run;
   enum scan_result result = SCAN_MORE;
+  run->counts = scan->report.goal.counts;
   while (result == SCAN_MORE && *budget > 0) {
     enum narrowing narrowing = parent_walk_step(all, scan, budget);
     if (narrowing == NARROWING_NONE) narrowing = relations_narrow(all, scan, budget);
-    if (narrowing == NARROWING_RESTARTED) *has_restarted = true;
+    if (narrowing == NARROWING_RESTARTED) {
+      *has_restarted = true;
+      run->skips_failure = false;
+    }
     if (narrowing != NARROWING_NONE) continue;
     result = scan_stretch(all, scan, budget);
     if (result == SCAN_END && !parent_walk_accept(all, scan)) result = SCAN_MORE;
   }
+
+  /* A restart may drop the matches so far, so a skipped one can fail the read only at the end. */
+  const bool is_skipped = result == SCAN_MATCH && scan->report.given <= scan->report.selection->offset;
+  if (is_skipped && deriver_has_deferred(run->deriver, scan->report.record)) run->skips_failure = true;
+  if (result == SCAN_END && run->skips_failure) deriver_raise_deferred(run->deriver);
   return result;
+}
+
+void relations_skip_row(struct relations *all, const struct store_record *record) {
+  if (all != NULL && deriver_has_deferred(all->run->deriver, record))
+    deriver_raise_deferred(all->run->deriver);
 }
 
 bool relations_scan_groups(struct relations *all, struct scan *scan, struct groups *groups, size_t *budget) {

@@ -170,7 +170,10 @@ static void begin_result(struct row_writer *w, struct frame *f, struct bytes *ve
   begin_field(slice_of_bytes(&f->join->quoted_name), out);
   if (!part_is_total(f->join)) note_number(versions, f->result.n);
   if (part_is_total(f->join)) {
-    write_value(part_total_text(f->join, f->result, budget), versions, out, budget);
+    const struct slice total = part_total_text(f->join, f->result, budget);
+    struct bytes *error = &f->join->all->run->error;
+    if (total.at == NULL && error->n == 0) part_explain_total(f->join, f->result, error);
+    write_value(total.at != NULL ? total : slice_of("null"), versions, out, budget);
     f->result.n = 0;
   } else if (f->join->kind == PART_COUNT) {
     bytes_append_u64(out, f->result.n);

@@ -52,6 +52,8 @@ enum narrowing relations_narrow(struct relations *, struct scan *, size_t *budge
 
 /* Replaces scan_next() for a page. If it sets *has_restarted, the caller drops its earlier matches. */
 enum scan_result relations_scan_page(struct relations *, struct scan *, bool *has_restarted, size_t *budget);
+/* An export calls this for each match that its offset skips. It may set the run's error. Accepts NULL. */
+void relations_skip_row(struct relations *, const struct store_record *);
 /* Adds all matches of a narrowed scan with a derivation to the groups. Returns true when that is done, or the
  * groups have an error. */
 bool relations_scan_groups(struct relations *, struct scan *, struct groups *, size_t *budget);

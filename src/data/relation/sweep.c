@@ -48,13 +48,9 @@ static struct document_span *find_chain(struct part_run *run, struct slice id) {
   return run->is_restricted ? id_map_find(&run->related, id) : id_map_add(&run->related, id);
 }
 
-/* Returns the rows in which each summed path has a short number, or no number at all. */
+/* Returns the rows in which each summed path has a short number, null, or no value. */
 static uint64_t keep_plain_numbers(const struct part *part, struct json_columns columns, uint64_t rows) {
-  FOR_EACH_BIT (path, part->of_paths) {
-    const struct json_column *column = columns.by_path[path];
-    rows &= column_numbers(column) | column->rows[ROWS_WORDS] |
-            ~(column->rows[ROWS_PRESENT] | column->rows[ROWS_IN_ARRAYS]);
-  }
+  FOR_EACH_BIT (path, part->of_paths) rows = unfit_drop_rows(columns.by_path[path], columns, rows);
   return part->of.rest.n == 0 ? rows : 0;
 }
 
@@ -66,10 +62,7 @@ static void add_row_to_total(struct part *part, union total *total, struct json_
     const bool is_number = (column_numbers(column) & bit_at(row)) != 0;
     values[path] = is_number ? column_value(column, columns.bases, row) : slice_of("null");
   }
-  if (part->of_expression != NULL)
-    total_add_expression(part, total, values, budget);
-  else
-    total_add_value(part, total, values[part->of.path], budget);
+  total_add_numbers(part, total, values, budget);
 }
 
 /* A $has, a count or a sum needs no document of a child with one plain id, and plain numbers. */

@@ -429,7 +429,7 @@ enum schema_result list_bind(struct list_parameters *listing, const struct excha
   if (result == SCHEMA_VALID) result = list_bind_parts(listing, x, collection, NULL, budget, error);
   if (result != SCHEMA_VALID) return result;
   if (listing->relations != NULL && !derived_sides_fit(listing->relations, error)) return SCHEMA_INVALID;
-  mismatches_warn(listing, x, collection, budget);
+  if (!mismatches_check(listing, x, collection, budget, error)) return SCHEMA_INVALID;
   /* A write, or a page that continues a list, would go wrong unnoticed. Other reads stand alone. */
   const bool stands_alone = x->route->need == NEED_READ && listing->selection.after.n == 0;
   uint64_t since = names_index_of(x, UINT64_MAX);

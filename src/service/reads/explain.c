@@ -6,8 +6,6 @@
 #include "api/call.h"
 #include "base/memory.h"
 #include "reads/index_advice.h"
-#include "reads/mismatches.h"
-#include "reads/missing_stars.h"
 #include "reads/related.h"
 #include "reads/shapes.h"
 
@@ -156,11 +154,11 @@ static void append_part(struct bytes *out, const struct exchange *x, const struc
   bytes_close(&advice);
 }
 
-size_t explain_write_plan(const struct exchange *x, const struct scan_report *scan,
-                          const struct list_parameters *listing, const struct advice *index, size_t returned,
-                          struct bytes *body) {
+void explain_write_plan(const struct exchange *x, const struct scan_report *scan,
+                        const struct list_parameters *listing, const struct advice *index, size_t returned,
+                        struct bytes *body) {
   const struct relations *related = listing->relations;
-  struct bytes advice = {0}, warning = {0};
+  struct bytes advice = {0};
   bytes_append_string(body, "{");
   append_source_field(body, "page", scan, scan->source, scan->goal.only_counts);
   append_source_field(body, "abandoned", scan, scan->abandoned, false);
@@ -182,11 +180,8 @@ size_t explain_write_plan(const struct exchange *x, const struct scan_report *sc
     for (size_t i = 1; i < related->n; i++) append_part(body, x, related->parts[i]);
     bytes_append_string(body, "]");
   }
-  const size_t units = mismatches_append(listing, x, scan->collection, &warning);
-  write_warning_field(body, &warning);
   bytes_append_string(body, "}");
   bytes_close(&advice);
-  return units;
 }
 
 /* The slow-request log is written after the list's job has ended, so its text is an attachment. */

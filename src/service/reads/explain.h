@@ -15,9 +15,9 @@ void explain_write_plain_timing(struct bytes *out, uint64_t examined);
 bool explain_prepare(const struct exchange *, struct reading *, struct scan *, bool explains, size_t *budget);
 /* Writes the Server-Timing header. This function and the next two come after explain_prepare(). */
 void explain_write_scan_timing(struct bytes *out, const struct scan_report *);
-/* Writes the body of the response to ?explain=true, and returns the units of work. */
-size_t explain_write_plan(const struct exchange *, const struct scan_report *, const struct list_parameters *,
-                          const struct advice *, size_t returned, struct bytes *body);
+/* Writes the body of the response to ?explain=true. */
+void explain_write_plan(const struct exchange *, const struct scan_report *, const struct list_parameters *,
+                        const struct advice *, size_t returned, struct bytes *body);
 /* If the scan examined many documents, saves a note for the slow-request log that suggests an index. */
 void explain_save_log_advice(const struct exchange *, const struct scan_report *);
 

@@ -99,7 +99,8 @@ static void warn_of_declared(struct sample *s, const struct json_path *paths, si
     if (paths[i].n > 0 && warn_of_spelling(s, &paths[i])) return;
 }
 
-void write_warning_field(struct bytes *out, struct bytes *warning) {
+/* Appends the field to an open object, unless the warning is empty. Releases the warning. */
+static void write_warning_field(struct bytes *out, struct bytes *warning) {
   if (warning->n > 0) field_string(out, "warning", slice_of_bytes(warning));
   bytes_close(warning);
 }

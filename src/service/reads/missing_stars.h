@@ -6,8 +6,6 @@
 
 #include "api/exchange.h"
 
-/* Appends the field to an open object, unless the warning is empty. Releases the warning. */
-void write_warning_field(struct bytes *out, struct bytes *warning);
 /* These append the field to an open object, if there is a warning. */
 void warn_of_index(const struct exchange *, struct slice collection, struct slice name, struct bytes *out);
 void warn_of_search(const struct exchange *, struct slice collection, struct slice declaration,

@@ -376,8 +376,12 @@ static void next_document(struct csv_export *e, size_t *budget) {
   if (matching != SCAN_MATCH) return;
   budget_spend(budget, STEP_UNITS);
   e->passed++;
-  if (e->passed <= s->offset) return;
-  e->record = e->sorted == NULL ? scan->report.record : e->sorted[e->passed - 1];
+  const struct store_record *record = e->sorted == NULL ? scan->report.record : e->sorted[e->passed - 1];
+  if (e->passed <= s->offset) {
+    relations_skip_row(e->relations, record);
+    return;
+  }
+  e->record = record;
   e->document = (struct slice){0};
   e->joined.n = 0;
   e->flat.n = 0;
@@ -439,6 +443,8 @@ static void begin_response(struct exchange *x, struct csv_export *e, struct byte
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct csv_export *e = CONTAINER_OF(job, struct csv_export, job);
   struct bytes *out = x->response.out, text = {0};
+  const size_t out_bytes = out->n;
+  const bool has_sent_head = x->call->streams;
   related_resume(list_parameters_of(x), x);
   if (!search_require_scan(x, &e->scans[0]) || !search_require_scan(x, &e->scans[1])) return API_RESPONDED;
   while (e->stage != CSV_IS_OVER && e->error == NULL && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
@@ -465,6 +471,11 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     if (e->error == NULL) e->error = relations_error(e->relations);
   }
   for (size_t i = 0; i < 2; i++) shape_count_scan(x, &e->scans[i]);
+  if (e->error != NULL && !has_sent_head) { /* nothing has left yet, so the client can still get the error */
+    out->n = out_bytes;
+    text.n = 0;
+    x->call->streams = false;
+  }
   response_write_chunk(&x->response, &text);
   job->bytes = sizeof *e + 2 * e->names_bytes + scan_memory_bytes(&e->scans[0]) +
                scan_memory_bytes(&e->scans[1]) + e->sorted_n * sizeof(struct store_record *);

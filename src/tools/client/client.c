@@ -3,7 +3,6 @@
 #include "base/shell_word.h"
 #include "base/utf8.h"
 #include "client/reply.h"
-#include "client/warnings.h"
 #include "terminal/clock.h"
 #include "terminal/question.h"
 #include "terminal/terminal.h"
@@ -314,7 +313,6 @@ static void exchange(struct client *client, const struct http_client_call *call)
   credentials_ask(&client->credentials, client->http, call, reply);
   if (!versions_check_after(client, call)) return;
 
-  warnings_print(client->command, reply);
   if (client->change.id[0] == '\0') return;
   if (client->change.revision == 0) client->change.revision = reply->change_revision;
   if (strcmp(call->method, "GET") != 0 && reply_leaves_doubt(reply)) client->change.is_in_doubt = true;

@@ -273,7 +273,6 @@ static void keep_fields(struct http_client_reply *reply, struct slice head) {
     if (slice_is_caseless(name, "Coracle-Table")) reply->is_table = true;
     if (slice_is_caseless(name, "Coracle-Table")) reply->is_unfinished_table = slice_is(value, "unfinished");
     if (slice_is_caseless(name, "Coracle-Extended")) reply->has_serial_ids = slice_is(value, "serial");
-    if (slice_is_caseless(name, "Coracle-Warning")) copy_text(reply->warnings, sizeof reply->warnings, value);
     if (slice_is_caseless(name, "Link")) bytes_append_slice(&reply->link, value);
     if (slice_is_caseless(name, "WWW-Authenticate")) copy_nonce(reply, value);
     if (slice_is_caseless(name, "Coracle-Revision") && !slice_to_u64(value, &reply->revision))

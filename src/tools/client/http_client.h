@@ -23,7 +23,6 @@ enum {
   HTTP_CLIENT_WATCHED_MAX = 16,          /* other descriptors to wake up for */
   HTTP_CLIENT_TEXT_MAX = 1024,           /* bytes of a kept header field, with the NUL; longer ones are cut */
   HTTP_CLIENT_LOCATION_MAX = 4096,       /* likewise; a percent-encoded id alone has up to 1,536 bytes */
-  HTTP_CLIENT_WARNINGS_MAX = 2048,       /* likewise */
   HTTP_CLIENT_ERROR_MAX = 800,           /* bytes, with the NUL */
   HTTP_CLIENT_NONCE_MAX = 128,           /* likewise */
 };
@@ -65,15 +64,14 @@ struct http_client_reply {
   uint64_t revision;                       /* Coracle-Revision; 0 without */
   uint64_t revision_before;                /* Coracle-Revision-Before; 0 without */
   uint64_t change_revision;                /* Coracle-Change; 0 without */
-  uint64_t protocol; /* Coracle-Protocol; 0 without */
+  uint64_t protocol;                       /* Coracle-Protocol; 0 without */
   bool has_actions;                        /* Coracle-Actions: references have added to the delete */
   int64_t date_s;                          /* Date, in seconds since 1970; 0 without */
   bool is_extended_table;                  /* Coracle-Extended says so */
   bool is_table, is_unfinished_table;      /* Coracle-Table says so */
   bool has_serial_ids;                     /* Coracle-Extended says so */
-  char warnings[HTTP_CLIENT_WARNINGS_MAX]; /* Coracle-Warning; empty without */
-  struct bytes link;                               /* owned; the Link header */
-  struct bytes body;                               /* owned */
+  struct bytes link;                       /* owned; the Link header */
+  struct bytes body;                       /* owned */
   char error[HTTP_CLIENT_ERROR_MAX];
 };
 

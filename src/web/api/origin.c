@@ -269,7 +269,7 @@ void cors_write_headers(const struct cors_origin_list *origins, const char *gran
                "Coracle-Expires-In, Coracle-Extended, Coracle-Node, Coracle-Predecessor, "
                "Coracle-Protocol, Coracle-Revision, Coracle-Revision-Before, Coracle-Role, "
                "Coracle-Staleness-Ms, Coracle-Strict, "
-               "Coracle-Table, Coracle-Term, Coracle-Warning, Date, ETag, Idempotency-Replayed, Link, "
+               "Coracle-Table, Coracle-Term, Date, ETag, Idempotency-Replayed, Link, "
                "Location, Preference-Applied, Retry-After, Server, Server-Timing, X-Total-Count"));
 }
 

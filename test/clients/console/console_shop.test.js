@@ -284,10 +284,10 @@ test('the columns of a CSV file follow the table', OPTIONS, async (t) => {
   assert.deepEqual(await dialog(page).getByRole('columnheader').allTextContents(), ['id', 'name', 'stock']);
 });
 
-test('a summary says that its sums leave out text', OPTIONS, async (t) => {
+test('a summary names a document whose value is text', OPTIONS, async (t) => {
   await fillWith(cluster.leader, 'bills', 3, (id) => ({ id, kind: 'a', total: [1, '12.50', 99][id - 1] }));
   const page = await view(t, 'bills?group=kind&sum=total');
-  const warning = page.getByText('The sums leave out the values of total that are text, such as “12.50”.');
+  const warning = page.getByText('the document "2" has a string in "total"');
   await warning.waitFor();
   await send('PATCH', 'bills/2', { total: 12.5 });
   await see(label(page, 'The groups'), '112.5');

@@ -67,7 +67,8 @@ def test_expand(coracle):
 
 
 def test_join(coracle):
-    words = ["list", "orders", "--join", '{"buyer": {"one": "users", "by": "user"}}', "--fields", "n", "--sort", "-n"]
+    words = ["list", "orders", "--join", '{"buyer": {"one": "users", "by": "user"}}', "--sort", "-n"]
+    words += ["--fields", "n,buyer"]
     assert rows(coracle(*words)) == [{"n": 2, "buyer": None}, {"n": 1, "buyer": {"id": "ada", "name": "Ada"}}]
     assert cells(coracle(*words, "--output=text")) == [["n", "buyer.id", "buyer.name"], ["2"], ["1", "ada", "Ada"]]
     assert cells(coracle(*words, "n:eq=2", "--output=text")) == [["n", "buyer"], ["2", "null"]]
@@ -83,7 +84,7 @@ DOUBLE = ["--compute", '{"double": {"times": ["n", 2.5]}}']
 def test_joined_and_computed_fields(coracle):
     words = ["orders", *BUYER, *DOUBLE, "buyer.name:eq=Ada", "double:gt=1"]
     assert rows(coracle("count", *words)) == [1]
-    names, row = cells(coracle("list", *words, "--fields", "n", "--sort", "buyer.name", "--output=text"))
+    names, row = cells(coracle("list", *words, "--fields", "n,buyer", "--sort", "buyer.name", "--output=text"))
     assert {("buyer.name", "Ada"), ("buyer.top.n", "1")} <= set(zip(names, row)) and row[-1] == "2.5"
     assert rows(coracle("list", "orders", *DOUBLE, "n:ltField=double", "--fields", "n", "--sort", "-double")) == [
         {"n": 2, "double": 5}, {"n": 1, "double": 2.5},

@@ -219,7 +219,8 @@ def random_choice_of_groups(rng, rows, total):
     rows = [row for row in rows if row[columns[tested]] is not None and meets(row[columns[tested]], bound)]
 
     key, descends = rng.choice(list(columns)), rng.random() < 0.5
-    rows.sort(key=lambda row: (row[columns[key]] is not None, row[columns[key]] or 0), reverse=descends)
+    rows.sort(key=lambda row: row[columns[key]] or 0, reverse=descends)
+    rows.sort(key=lambda row: row[columns[key]] is None)  # last in both directions
     offset, limit = rng.choice([0, 0, 2]), rng.choice([1, 3, 1000])
     parameters = {"having": f'{{"{tested}":{{"{relation}":{bound}}}}}', "sort": "-" * descends + key}
     return [*parameters.items(), ("offset", offset), ("limit", limit)], rows[offset:offset + limit]
@@ -285,10 +286,16 @@ def test_filters_and_groups_agree_with_sqlite(shared_trio, seed):
         if groups:
             parameters.append(("group", ",".join(f"{field}:{n}" if n else field for field, n in groups)))
 
-        # Objects and inner arrays are refused. The groups of the other documents are compared.
-        for field, _ in groups:
+        # Groups refuse objects and inner arrays, and sums all but numbers and null. The other documents are compared.
+        refusals = [(field, "in ('object', 'array')") for field, _ in groups]
+        extremes = [*filters, ("min", total), ("max", total)]
+        [[*_, least, greatest, _]] = expected_groups(database, condition, [], total)
+        for path in (plain, indexed):
+            [row] = json.loads(get(node, path, extremes), parse_float=Decimal, parse_int=Decimal)
+            assert [typed(row[name][total]) for name in ("min", "max")] == [least, greatest], extremes
+        for field, types in [*refusals, (total, "not in ('integer', 'real', 'null')")]:
             rows = database.execute(f"""select rowid from documents where {condition} and rowid in
-                (select document from ({opened(field)}) where type in ('object', 'array'))""")
+                (select document from ({opened(field)}) where type {types})""")
             if refused := [f"d{row - 1:04}" for (row,) in rows]:
                 for path in (plain, indexed):
                     assert node.get(f"{path}?{urlencode(parameters)}").status == 400, parameters

@@ -38,7 +38,7 @@ def test_a_multiplying_join_is_refused(make_cluster: Maker) -> None:
         served.append(True)
 
     with Background([use_another_collection], pause_s=0.002) as others:
-        for options, reason in ({"fields": "id"}, "more than 100,000 documents"), ({}, "8 MiB that this node has"):
+        for options, reason in ({"fields": "id,list"}, "more than 100,000 documents"), ({}, "8 MiB that this node has"):
             others.wait_for(1, lambda: len(served))
             begun = time.monotonic()
             read = {"path": "cards", "join": siblings(4, options)}

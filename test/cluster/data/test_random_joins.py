@@ -117,6 +117,16 @@ def draw_fields(r: random.Random) -> dict:
     return some(r, 0.8, fields=r.choice(["id", "id", "id,n", "place,tags", "n"]))
 
 
+def name_joins(r: random.Random, read: dict) -> dict:
+    """Beside `fields`, a join of documents needs its own, which may move into the outer list, or its bare name."""
+    for name, part in read.get("join", {}).items() if "fields" in read else []:
+        if "count" not in part and "fields" not in part:
+            read["fields"] += f",{name}"
+        elif "count" not in part and r.random() < 0.3:
+            read["fields"] += "".join(f",{name}.{path}" for path in part.pop("fields").split(","))
+    return read
+
+
 def draw_join(r: random.Random, names: list[str], depth: int) -> dict:
     join = {}
     for name in r.sample(["x", "y", "é z"], r.choice([1, 1, 2])):
@@ -131,6 +141,7 @@ def draw_join(r: random.Random, names: list[str], depth: int) -> dict:
             part |= draw_fields(r)
             if depth > 1 and r.random() < 0.4:
                 part["join"] = draw_join(r, names, depth - 1)
+                name_joins(r, part)
     return join
 
 
@@ -140,12 +151,13 @@ def draw_read(r: random.Random, database: Database) -> dict:
     name = r.choice(names)
     if choice < 0.1 and database[name].documents:
         id = r.choice(sorted(database[name].documents, key=len)[:30])
-        return {"path": name, "id": id, "join": draw_join(r, names, 4)} | draw_fields(r)
+        return name_joins(r, {"path": name, "id": id, "join": draw_join(r, names, 4)} | draw_fields(r))
     read = {"path": name} | some(r, 0.7, filter=draw_filter(r, names, 3))
     if choice < 0.25:
         return read | {"group": "s", "sum": "n"}
     read |= {"limit": r.choice([1, 3, 10, 10, 40, 1000])} | draw_sort(r) | draw_fields(r)
-    return read | some(r, 0.15, offset=r.randrange(9)) | some(r, 0.5, count=False, join=draw_join(r, names, 3))
+    read |= some(r, 0.15, offset=r.randrange(9)) | some(r, 0.5, count=False, join=draw_join(r, names, 3))
+    return name_joins(r, read)
 
 
 # ---- The answers of SQL
@@ -246,6 +258,8 @@ def documents_of(sql: Sql, database: Database, name: str, keys: list[str], read:
     documents = {key: {each: stored[key][each] for each in fields if each in stored[key]} for key in keys}
     for label, part in read.get("join", {}).items():
         kind = next(kind for kind in KINDS if kind in part)
+        if named := [each.removeprefix(f"{label}.") for each in fields if each.startswith(f"{label}.")]:
+            part = part | {"fields": ",".join(named)}
         rows, near = relation(name, part)
         rows += f" AND {near} IN ({','.join(map(literal, documents))}) GROUP BY {near}"
         if kind == "count":

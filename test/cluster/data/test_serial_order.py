@@ -34,7 +34,7 @@ def follower(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
 
 def exported(table, query):
     answer = table.send("GET", f"?{query}", headers={"Accept": NDJSON})
-    assert answer.status == 200 and answer.header("coracle-warning") is None, answer
+    assert answer.status == 200, answer
     return [json.loads(line)["id"] for line in answer.body.splitlines()]
 
 

@@ -50,8 +50,7 @@ const groupsOf = (json) =>
   (read(json, 3).items ?? []).map(({ members }) => {
     const only = (/** @type {string} */ name) => [...(members?.get(name)?.members?.values() ?? [])][0];
     const size = Number(members?.get('count')?.source);
-    const text = only('max')?.kind === 'string' ? only('max') : undefined;
-    return { value: only('group'), count: size, sum: only('sum')?.source, text };
+    return { value: only('group'), count: size, sum: only('sum')?.source };
   });
 
 /** @param {string} collection @param {Pairs} query @param {AbortSignal} signal */
@@ -77,11 +76,10 @@ export async function withNames(parent, groups) {
 }
 
 /** Returns the count and the sum of all matches. An array's groups overlap, so they cannot be added up.
- * A sum ignores strings. They come after all numbers, so the maximum tells whether there are any.
  * @param {string} collection @param {Pairs} filters @param {string} sum @param {AbortSignal} signal */
 export async function loadTotal(collection, filters, sum, signal) {
   /** @type {Pairs} */
-  const query = [...ofDocuments(filters), ['sum', itemOf(sum)], ['max', itemOf(sum)]];
+  const query = [...ofDocuments(filters), ['sum', itemOf(sum)]];
   return (await loadGroups(collection, query, signal)).groups[0];
 }
 

@@ -152,8 +152,6 @@ interface Group {
   name?: string;
   /** An exact decimal. */
   sum?: string;
-  /** One of the strings that the sum leaves out. Only the total has it. */
-  text?: Value;
 }
 
 /** The parameter `sort`, and the joins that it names. */

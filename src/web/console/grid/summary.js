@@ -4,7 +4,6 @@ import { mayRead } from '../relations/names.js';
 import { fieldsOfParents } from '../relations/parent_fields.js';
 import { tableOf, timelineOf } from './chart.js';
 import { clusterId } from '../shared/cluster.js';
-import { textOf } from '../shared/columns.js';
 import { curl } from '../shared/curl.js';
 import { CurlLine } from '../shared/curl_line.js';
 import { fill, make, renew, say, set } from '../shared/dom.js';
@@ -53,7 +52,6 @@ export class Summary {
     this.sum = make('select', { id: 'summary-sum', onchange: choose });
     this.state = make('p', { role: 'status' });
     this.outdated = make('p', { hidden: true }, 'Documents have changed since.');
-    this.warning = make('p', { class: 'warning', role: 'alert', hidden: true });
     this.table = make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The groups' });
     this.timeline = make('div');
     this.charts = make('div', { class: 'charts', hidden: true }, this.timeline, this.table);
@@ -65,7 +63,7 @@ export class Summary {
     const choices = [labelled('Group by', this.by), labelled('Sum of', this.sum)];
     const head = make('div', { class: 'actions' }, ...choices, this.state, this.outdated);
     const about = { class: 'card summary', 'aria-label': 'Summary', hidden: true };
-    this.element = make('section', about, head, this.warning, this.charts, this.line.element);
+    this.element = make('section', about, head, this.charts, this.line.element);
   }
 
   /** @param {string} group @param {string} sum */
@@ -139,7 +137,6 @@ export class Summary {
     this.loading.abort();
     this.loading = new AbortController();
     this.drawn = '';
-    this.warning.hidden = true;
     set(this.charts, { 'aria-busy': true });
     this.refresh();
   }
@@ -179,7 +176,7 @@ export class Summary {
     } catch (error) {
       if (signal.aborted) return;
       say(this.state, messageOf(error));
-      this.charts.hidden = this.warning.hidden = true;
+      this.charts.hidden = true;
       this.drawn = '';
       if (!(error instanceof Problem && error.status >= 400 && error.status < 500)) this.refresh();
     }
@@ -217,10 +214,6 @@ export class Summary {
     const choose = (/** @type {Group} */ group) => this.filterBy(group, groups, grouping);
     this.drawn = JSON.stringify([groups, all]);
     this.charts.hidden = groups.length === 0;
-    this.warning.hidden = !all?.text;
-    const example = all?.text && textOf(all.text);
-    const field = labelOf(grouping.sum ?? '');
-    say(this.warning, example ? `The sums leave out the values of ${field} that are text, such as “${example}”.` : '');
     set(this.charts, { 'aria-busy': undefined });
     fill(this.timeline, timelineOf(groups, grouping, choose));
     renew(this.table, tableOf(groups, grouping, all, choose));

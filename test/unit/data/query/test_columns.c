@@ -234,7 +234,7 @@ static size_t run(struct world *w, const struct selection *s, struct scan_goal g
     if (is_refused) {
       const char *error = bytes_text(&groups.error);
       assert_true(strstr(error, "has an object there") != NULL ||
-                  strstr(error, "has an array there") != NULL);
+                  strstr(error, "has an array there") != NULL || strstr(error, "takes only numbers") != NULL);
       out->n = 0; /* the read may stop at any of the objects */
       bytes_append_string(out, "refused");
     }

@@ -11,7 +11,7 @@ enum { DOCUMENTS = 3000 }; /* a run of the field "half" takes several steps */
 
 static void open_with_indexes(struct client *c) {
   static const char *const indexes[] = {"half", "third,n,price", "n", "tags"};
-  static const char *const prices[] = {"0.10", "-1e2", "\"free\""};
+  static const char *const prices[] = {"0.10", "-1e2", "null"};
   struct bytes text = {0};
   client_open(c, LEADER, API_REDIRECT);
   for (int n = 0; n < DOCUMENTS; n++)

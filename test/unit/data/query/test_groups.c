@@ -55,7 +55,7 @@ static void expect_refusal(struct client *c, const char *query, const char *word
 static const char tickets[] =
     "{'id':'a','team':'x','at':'2026-12-01T09','billed':19.99,'tags':['p','q','p'],'notes':[{'by':'u1'}]}\n"
     "{'id':'b','team':'x','at':'2026-12-01T17','billed':39.98,'tags':[],'notes':[{'by':'u2'},{'by':'u1'}]}\n"
-    "{'id':'c','team':'=y','at':'2026-12-02T08','billed':'free','tags':'q','notes':{'*':{'by':'u2'}}}\n"
+    "{'id':'c','team':'=y','at':'2026-12-02T08','billed':null,'tags':'q','notes':{'*':{'by':'u2'}}}\n"
     "{'id':'d','team':null,'billed':[0.1,0.2],'group':'g','search':'u1'}\n"
     "{'id':'e'}\n";
 
@@ -71,8 +71,9 @@ TEST(groups_have_counts_and_totals) {
          "{'group':{},'count':1,'avg':{'billed':null}}]");
   assert_header(&c, "X-Total-Count", "4");
   expect(&c, "max=at,billed&min=billed",
-         "[{'group':{},'count':5,'min':{'billed':0.1},'max':{'at':'2026-12-02T08','billed':'free'}}]");
+         "[{'group':{},'count':5,'min':{'billed':0.1},'max':{'at':'2026-12-02T08','billed':39.98}}]");
   expect(&c, "team:eq=z&sum=billed&min=at", "[{'group':{},'count':0,'sum':{'billed':0},'min':{'at':null}}]");
+  expect_refusal(&c, "sum=team", "takes only numbers");
   expect(&c, "team:eq=z&group=team", "[]");
   expect(&c, "group=tags&sum=billed",
          "[{'group':{'tags':'p'},'count':1,'sum':{'billed':19.99}},"

@@ -90,6 +90,7 @@ struct world {
   size_t churned_slice;
   size_t odd_percent; /* of the values are containers, or too long for a key */
   unsigned seen_ways[KINDS];
+  size_t refusals_n;
 };
 
 static size_t below(struct world *w, size_t limit) {
@@ -177,11 +178,14 @@ static void append_field(struct world *w, const char *name, struct bytes *out) {
   append_value(w, out);
 }
 
-/* A sum refuses huge numbers. test_group_keys.c has that case. */
+/* A sum refuses huge numbers. test_group_keys.c has that case. Some seeds have a few unfit values. */
 static void append_summed_field(struct world *w, struct bytes *out) {
   static const char *const numbers[] = {
       "999999999.999999999", "-1234567890.0123456789", "5e-46", "-15e-46", "4.9e-46", "9.9e44", "-0.1"};
   const char *value = below(w, 4) == 0 ? PICK(w, numbers) : pick_value(w);
+  const bool is_fit =
+      strpbrk(value, "'{") == NULL && strcmp(value, "true") != 0 && strcmp(value, "false") != 0;
+  if (!is_fit && (w->seed % 4 != 1 || below(w, 60) > 0)) return;
   if (strstr(value, "e70") == NULL && strstr(value, "e40000") == NULL) bytes_printf(out, ",'n':%s", value);
 }
 
@@ -269,6 +273,26 @@ static void append_having(struct world *w, size_t kind, struct bytes *out) {
   bytes_printf(out, ",'having':{'%s':%s}", name, PICK(w, tests));
 }
 
+/* Returns false if the scan meets no unfit value. Otherwise each plan must refuse the read too, although it
+ * may name another document. */
+static bool compare_refusal(struct world *w, const char *fields) {
+  enum { PLANS = 6 };
+  struct client *c = &w->client;
+  struct bytes body = {0};
+  bool is_refused = true;
+  for (size_t plan = 0; plan <= PLANS && is_refused; plan++, body.n = 0) {
+    api_disable_plans(c->api, NO_ADVICE | (plan > 1 ? (unsigned)below(w, NO_ADVICE) : 0));
+    bytes_printf(&body, "{'reads':[{'path':'%s',%s}]}", plan == 0 ? "plain" : "items", fields);
+    ask(c, "POST", "/v1/reads", JSON, as_json(&body));
+    is_refused = c->status == 400 && strstr(c->body, "takes only numbers") != NULL;
+    if (plan > 0 && !is_refused) fail_msg("seed %" PRIu64 ": %s\n%.400s", w->seed, fields, c->body);
+  }
+  api_disable_plans(c->api, NO_ADVICE);
+  bytes_close(&body);
+  w->refusals_n += is_refused;
+  return is_refused;
+}
+
 static void compare_read(struct world *w, size_t kind, bool has_limit) {
   static const char *const filters[] = {"'k:eq=1'",
                                         "'k:in=0,2'",
@@ -308,6 +332,11 @@ static void compare_read(struct world *w, size_t kind, bool has_limit) {
   if (has_having) append_having(w, kind, &fields);
   if (has_limit) bytes_printf(&fields, ",'limit':%zu", 1 + below(w, below(w, 2) ? 5 : 60));
   if (below(w, 5) == 0) bytes_printf(&fields, ",'offset':%zu", below(w, 9));
+  if (strstr(kinds[kind].fields, "n'") != NULL && w->seed % 4 == 1 &&
+      compare_refusal(w, bytes_text(&fields))) {
+    bytes_close(&fields);
+    return;
+  }
 
   struct bytes body = {0};
   bytes_printf(&body, "{'reads':[{'path':'items',%s}]}", bytes_text(&fields));
@@ -357,6 +386,7 @@ TEST(indexes_do_not_change_groups) {
     client_close(&w.client);
   }
   assert_all_churn_has_happened(&w.churn);
+  assert_true(w.refusals_n > 0);
   for (size_t kind = 0; kind < KINDS; kind++)
     if ((kinds[kind].ways & ~w.seen_ways[kind]) != 0 ||
         (kinds[kind].ways == ONLY_WITH_LIMIT && w.seen_ways[kind] & WITHOUT_LIMIT))

@@ -30,9 +30,9 @@ static void open_board(struct client *c) {
 TEST(results_depend_on_neither_indexes_nor_slices) {
   static const char *const indexes[] = {"n", "list", "list,n", "n,list", "also", "also.*,n"};
   static const char *const cases[][2] = {
-      {"'path':'cards/c','fields':'n'," JOIN(LIST), ":{'j':{'id':7,'name':'todo'}},'etag'"},
-      {"'path':'cards/e','fields':'n'," JOIN(LIST), ":{'n':2,'j':null}"},
-      {"'path':'cards/a','fields':'n'," JOIN(LIST ",'filter':{'name':'done'}"), ":{'n':3,'j':null}"},
+      {"'path':'cards/c','fields':'n,j'," JOIN(LIST), ":{'j':{'id':7,'name':'todo'}},'etag'"},
+      {"'path':'cards/e','fields':'n,j'," JOIN(LIST), ":{'n':2,'j':null}"},
+      {"'path':'cards/a','fields':'n,j'," JOIN(LIST ",'filter':{'name':'done'}"), ":{'n':3,'j':null}"},
       {"'path':'cards/none'," JOIN(LIST), "'status':404"},
       {"'path':'lists'," JOIN("'count':'cards','by':'list'"),
        "[{'id':7,'name':'todo','j':3},{'id':'x','name':'done','j':1},{'id':'z','j':0}]"},
@@ -134,7 +134,8 @@ TEST(mistakes_are_explained) {
       {JOIN(CARDS) ",'where':'j.*.n:eq=1'", "with $has"},
       {JOIN(LIST) ",'q':'todo','search':'j'", "only stored fields"},
       {JOIN(CARDS ",'sort':'j'," JOIN("'count':'cards','by':'list'")), "within another join"},
-      {JOIN(LIST) ",'fields':'n,j.name'", "its own fields"},
+      {JOIN(LIST ",'fields':'id'") ",'fields':'n,j.name'", "its own fields"},
+      {JOIN(LIST) ",'fields':'n'", "fields=n,j.id"},
       {"'join':{'j':{" LIST "},'k':{'one':'boards','by':'j.board'}}", "inside it"},
       {JOIN(LIST) ",'expand':'list:lists'", "cannot be combined"},
       {JOIN(LIST) ",'overlay':[{'path':'lists/7','document':null}]", "Read before you write"},
@@ -194,7 +195,7 @@ TEST(each_strict_schema_checks_its_part) {
       {"'path':'cards'," HAS(LIST ",'filter':{'name':5}"), "schema of lists"},
       {"'path':'lists'," JOIN("'one':'cards','by':'list'"), "swap one and many"},
       {"'path':'cards'," HAS("'many':'lists','by':'list'"), "swap one and many"},
-      {"'path':'cards/2','fields':'j.name'," JOIN(LIST), "its own fields"},
+      {"'path':'cards/2','fields':'j.nmae'," JOIN(LIST), "schema of lists"},
       {"'path':'lists','join':{'name':{" CARDS "}}", "another name"},
       {"'path':'lists'," HAS("'many':'crads','by':'list'"), "neither documents nor declarations"},
   };
@@ -377,7 +378,7 @@ TEST(a_search_takes_both_while_the_store_changes) {
   ask(&c, "PUT", COLLECTIONS "cards/search/current", JSON, quoted("{'fields':{'text':1}}"));
   c.budget = 500;
   c.between = write_elsewhere;
-  send_read(&c, "'path':'cards','match':'oar','with':'score','fields':'id'," HAS(
+  send_read(&c, "'path':'cards','match':'oar','with':'score','fields':'id,j'," HAS(
                     LIST ",'filter':{'n':1}") "," JOIN(LIST));
   assert_answer(&c, 200, "'document':{'id':99,'j':{'id':1,'n':1}}}],'count':1");
   send_read(&c, "'path':'cards','match':'oar','group':'list'," HAS(LIST ",'filter':{'n':1}"));
@@ -401,7 +402,7 @@ TEST(an_array_that_is_too_long_for_its_index_is_not_read_for_each_id) {
   client_close(&c);
 }
 
-#define SIBLINGS(more) JOIN(LIST ",'fields':'no'," JOIN(CARDS ",'fields':'no'" more))
+#define SIBLINGS(more) JOIN(LIST ",'fields':'no'," JOIN(CARDS ",'fields':'no,j'" more))
 
 TEST(a_page_ends_before_the_document_that_exceeds_the_limit) {
   struct client c;

@@ -2,8 +2,9 @@
  * and slices, and whatever is written meanwhile. A report may be cancelled at any step.
  *
  * Method: the collection `flat` stores the documents of `kids` with their joins and computed fields. Each
- * random request goes to `flat` as it is, and to `kids` with the joins; both must give the same pages.
- * CORACLE_TEST_SEEDS=N runs the seeds from 1 to N. */
+ * random request goes to `flat` as it is, and to `kids` with the joins; both must give the same pages. With
+ * unfit values, `kids` must give the same pages or refusals under all plans. CORACLE_TEST_SEEDS=N runs the
+ * seeds from 1 to N. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,6 +21,7 @@
 enum { SEEDS = 8, KIDS = 300, MUMS = 60, CLUBS = 6, REQUESTS = 60, PAGES_MAX = 3, LONG_BYTES = 2500 };
 
 static struct random random_numbers;
+static size_t unfit_per_mille; /* of the values of n and tags */
 
 static size_t below(size_t n) {
   return (size_t)random_below(&random_numbers, n);
@@ -58,13 +60,12 @@ static void store_random(struct client *c, const char *collection, size_t id, si
                                         "1e1",
                                         "0.1",
                                         "null",
-                                        "'2'",
-                                        "[1,2]",
                                         "9223372036854775807",
                                         "0.1234567890123456789012345"};
+  static const char *const unfit[] = {"'2'", "[1,2]", "true", "{}", "['oar',3]"};
   static const char *const words[] = {"'oar'",       "'Oar'", "'\\u006far'", "'sail'",
                                       "'\xc3\x96l'", "''",    "null",        "2"};
-  static const char *const tags[] = {"[]", "[1]", "[1,2,2]", "['oar',3]", "2", "[null,0.5]"};
+  static const char *const tags[] = {"[]", "[1]", "[1,2,2]", "[4,3]", "2", "[null,0.5]"};
   static const char *const lines[] = {"[]", "[{'n':1},{'n':2,'s':'oar'}]", "[{'n':[2,3]},{}]", "{'n':3}",
                                       "[{'n':0}]"};
   struct bytes text = {0};
@@ -75,10 +76,12 @@ static void store_random(struct client *c, const char *collection, size_t id, si
     append_reference(parents_n, &text);
     if (i + 1 == n) bytes_append_string(&text, "]");
   }
-  if (below(9) > 0) bytes_printf(&text, ",'n':%s", PICK(numbers));
+  if (below(9) > 0)
+    bytes_printf(&text, ",'n':%s", below(1000) < unfit_per_mille ? PICK(unfit) : PICK(numbers));
   if (below(9) > 0) bytes_printf(&text, ",'s':%s", PICK(words));
   if (below(20) > 0) bytes_printf(&text, ",'name':'%c%zu'", below(2) ? 'a' : 'A', below(40));
-  if (below(9) > 0) bytes_printf(&text, ",'tags':%s", PICK(tags));
+  if (below(9) > 0)
+    bytes_printf(&text, ",'tags':%s", below(1000) < unfit_per_mille ? PICK(unfit) : PICK(tags));
   if (below(9) > 0) bytes_printf(&text, ",'lines':%s", PICK(lines));
   if (below(3) == 0)
     bytes_append_string(&text, ",'mum':{'n':1,'s':'oar'},'total':2"); /* hidden by the read's */
@@ -203,7 +206,9 @@ static void append_groups(const struct model *m, struct bytes *out) {
 static const char *draw_request(const struct model *m, struct bytes *out) {
   static const char *const limits[] = {"0", "1", "3", "3", "10", "50"};
   static const char *const conditions[] = {"eq=1", "lt=2", "in=2,null", "ne=1"};
-  const size_t kind = below(10);
+  /* An export that fails has a status only in its first slice, so unfit values meet none. */
+  size_t kind = below(10);
+  if (unfit_per_mille > 0 && (kind == 0 || kind == 4)) kind = 9;
   bytes_printf(out, "limit=%s", PICK(limits));
   if (below(5) == 0) bytes_printf(out, "&offset=%zu", below(2) == 0 ? below(9) : below(KIDS));
   if (below(2) == 0) {
@@ -296,10 +301,11 @@ static bool compare_request(struct client *c, const struct model *m, uint64_t se
   struct bytes query = {0}, target = {0}, expected = {0}, found = {0};
   const char *headers = draw_request(m, &query);
   use_usual_plans(c);
-  read_pages(c, quoted(COLLECTIONS "flat?%s", bytes_text(&query)), headers, &expected);
+  bytes_append_string(&target, quoted(COLLECTIONS "kids?%s&%s", bytes_text(&query), m->parameters));
+  read_pages(c, unfit_per_mille > 0 ? bytes_text(&target) : quoted(COLLECTIONS "flat?%s", bytes_text(&query)),
+             headers, &expected);
   const bool has_succeeded = c->status == 200;
 
-  bytes_append_string(&target, quoted(COLLECTIONS "kids?%s&%s", bytes_text(&query), m->parameters));
   for (int i = 0; i < 2; i++) {
     vary_plans(c);
     found.n = 0;
@@ -364,8 +370,32 @@ TEST(derived_fields_act_like_stored_ones) {
   assert_true(succeeded_n > seeds * SEEDS_TO_RUN(REQUESTS) * 3 / 4);
 }
 
+TEST(an_unfit_value_fails_a_read_under_all_plans_or_none) {
+  const char *given = getenv("CORACLE_TEST_SEEDS");
+  const uint64_t seeds = given != NULL ? strtoull(given, NULL, 10) : SEEDS;
+  size_t succeeded_n = 0;
+  unfit_per_mille = 8;
+  for (uint64_t seed = 1; seed <= seeds; seed++) {
+    struct client c;
+    random_numbers.state = seed;
+    open_family(&c);
+    ask(&c, "PUT", COLLECTIONS "kids/search/current", JSON, quoted("{'fields':{'s':1}}"));
+    for (size_t i = 0; i < SEEDS_TO_RUN(REQUESTS); i++) {
+      if (i % (SEEDS_TO_RUN(REQUESTS) / 5) == 1) declare_some_indexes(&c);
+      succeeded_n += compare_request(&c, &models[seed % COUNT(models)], seed);
+    }
+    client_close(&c);
+  }
+  unfit_per_mille = 0;
+  assert_in_range(succeeded_n, seeds * SEEDS_TO_RUN(REQUESTS) / 10, seeds * SEEDS_TO_RUN(REQUESTS) * 9 / 10);
+}
+
 /* Appends the value that follows a name in the response, up to the end of its object. */
 static void append_value(const struct client *c, const char *name, struct bytes *out) {
+  if (c->status == 400 && strstr(c->body, "takes only numbers") != NULL) {
+    bytes_append_string(out, "unfit");
+    return;
+  }
   const char *value = strstr(c->body, quoted("%s", name));
   assert_non_null(value);
   value += strlen(name);
@@ -377,7 +407,9 @@ TEST(the_total_of_a_join_is_that_of_a_group) {
   static const char *const paths[] = {"n", "s", "tags", "tags.*", "tags.1", "lines.n", "lines.*.n"};
   struct client c;
   random_numbers.state = 1;
+  unfit_per_mille = 50;
   open_family(&c);
+  unfit_per_mille = 0;
   for (size_t i = 0; i < SEEDS_TO_RUN(400U); i++) {
     struct bytes joined = {0}, grouped = {0};
     char name[32];

@@ -18,7 +18,7 @@ static void open_shop(struct client *c) {
   store(c, "customers", "{'id':3,'name':'Cy'}");
   store(c, "orders", "{'id':'a','customerId':2,'total':10.10,'discount':0.2,'lines':[{'n':1},{'n':2}]}");
   store(c, "orders", "{'id':'b','customerId':1,'total':0.1,'lines':[{'n':4}],'customer':{'name':'Zed'}}");
-  store(c, "orders", "{'id':'c','customerId':1,'total':0.2,'discount':'none'}");
+  store(c, "orders", "{'id':'c','customerId':1,'total':0.2,'discount':null}");
   store(c, "orders", "{'id':'d','customerId':9,'total':7,'customer':{'name':'Abe'}}");
 }
 
@@ -73,6 +73,9 @@ TEST(a_total_takes_the_arrays_of_each_child) {
   send_read(&c, WITH_ORDERS("sum", ",'of':'lines.n'") ",'fields':'j'");
   assert_answer(&c, 200, "[{'j':4},{'j':3},{'j':45450}]");
   send_read(&c, WITH_ORDERS("sum", ",'of':{'times':['id',{'ifNull':['total',2]}]}") ",'fields':'j'");
+  assert_answer(&c, 400, "has a string in \\'id\\'");
+  send_read(&c, WITH_ORDERS("sum", ",'of':{'times':['id',{'ifNull':['total',2]}]},'filter':{'$not':{'id':{'"
+                                   "lt':'z','gte':'a'}}}") ",'fields':'j'");
   assert_answer(&c, 200, "[{'j':0},{'j':0},{'j':90300}]");
   client_close(&c);
 }
@@ -162,13 +165,15 @@ TEST(a_table_checks_the_paths_of_a_report) {
 
 TEST(the_table_of_a_parent_converts_the_operands) {
   static const char *const cases[][2] = {
-      {WITH_CUSTOMER ",'fields':'id','filter':{'customer.since':'2030-01-01T02:00:00+02:00'}", "[{'id':'a',"},
-      {WITH_CUSTOMER ",'fields':'id','filter':{'customer.since':{'in':['2030-01-01T00:00:00Z']}}",
+      {WITH_CUSTOMER ",'fields':'id,customer','filter':{'customer.since':'2030-01-01T02:00:00+02:00'}",
        "[{'id':'a',"},
-      {WITH_CUSTOMER ",'fields':'id','where':'customer.since:gt=2030-01-01T01:00:00+02:00'", "'count':2,"},
-      {WITH_CUSTOMER ",'fields':'id','where':'customer.code:lt=9'", "'count':1,"},
+      {WITH_CUSTOMER ",'fields':'id,customer','filter':{'customer.since':{'in':['2030-01-01T00:00:00Z']}}",
+       "[{'id':'a',"},
+      {WITH_CUSTOMER ",'fields':'id,customer','where':'customer.since:gt=2030-01-01T01:00:00+02:00'",
+       "'count':2,"},
+      {WITH_CUSTOMER ",'fields':'id,customer','where':'customer.code:lt=9'", "'count':1,"},
       {"'path':'customers','where':'code:lt=9'", "'count':1,"},
-      {WITH_CUSTOMER ",'fields':'id','where':'customer.code:eq=null'", "'count':0,"},
+      {WITH_CUSTOMER ",'fields':'id,customer','where':'customer.code:eq=null'", "'count':0,"},
       {"'path':'orders','join':{'j':{'max':'customers','by':'orderId','of':'since'}},'filter':{'j':'2030-01-"
        "01T02:00:00+02:00'}",
        "'j':'2030-01-01T00:00:00.000Z'}],'count':1,"},
@@ -300,7 +305,7 @@ TEST(too_many_digits_fail_the_read_and_name_the_cause) {
   static const char *const cases[][2] = {
       {COMPUTE("1e45"), "45 digits"},
       {COMPUTE("1e-46"), "45 digits"},
-      {COMPUTE("{'plus':['total',1]}"), "document \\'e\\', the computed field \\'x\\'"},
+      {COMPUTE("{'plus':['total',1]}"), "field \\'x\\' has a number with more than 45"},
       {COMPUTE("{'plus':['total',1]}") ",'sort':'x','limit':1", "document \\'e\\'"},
       {COMPUTE("{'plus':['total',1]}") ",'filter':{'x':0},'limit':0", "document \\'e\\'"},
       {COMPUTE("{'plus':['total',1]}") ",'max':'x'", "document \\'e\\'"},
@@ -342,7 +347,7 @@ TEST(a_long_report_names_the_document_that_fails_it) {
 
   store(&c, "sales", "{'id':600,'shopId':0,'n':1000000000000000000000000}");
   send_read(&c, report);
-  assert_answer(&c, 400, "In the document \\'600\\', the computed field");
+  assert_answer(&c, 400, "in the document \\'600\\'");
 
   store(&c, "shops", "{'id':2,'town':{'name':'Rye'}}");
   send_read(&c, report);

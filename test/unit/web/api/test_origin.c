@@ -10,7 +10,7 @@
   "Coracle-Node, Coracle-Predecessor, Coracle-Protocol, "                                                    \
   "Coracle-Revision, Coracle-Revision-Before, Coracle-Role, Coracle-Staleness-Ms, "                          \
   "Coracle-Strict, Coracle-Table, Coracle-Term, "                                                            \
-  "Coracle-Warning, Date, ETag, Idempotency-Replayed, Link, Location, Preference-Applied, Retry-After, "     \
+  "Date, ETag, Idempotency-Replayed, Link, Location, Preference-Applied, Retry-After, "                      \
   "Server, Server-Timing, "                                                                                  \
   "X-Total-Count"
 
