@@ -62,7 +62,8 @@ def test_an_operand_of_a_parent_names_the_parent(db):
     join, compute = {"one": "customers", "by": "customer"}, {"fee": {"times": ["n", "payer.rate"]}}
     message = refusal(db.query("bare", join={"payer": join}, compute=compute, sum="fee"))
     assert 'the document "3" of "customers" has a string in "rate"' in message and 'of the join "payer"' in message
-    answer = db.query("bare", join={"payer": join | {"filter": json_after("add ", message)}}, compute=compute, sum="fee")
+    join["filter"] = json_after("add ", message)
+    answer = db.query("bare", join={"payer": join}, compute=compute, sum="fee")
     assert answer.json()[0]["sum"]["fee"] == 2 * (sum(range(200)) - sum(range(30, 40)))
 
 
@@ -129,4 +130,5 @@ def test_a_check_does_not_pass_over_a_new_unfit_value(db):
     etag = db.read("checked", sum="amount").json()["results"][0]["etag"]
     db.put("checked/a", {"amount": [1, "5"]})
     check = {"method": "check", "path": "checked", "sum": "amount", "if_match": etag}
-    assert 'the document "a"' in refusal(db.node.request("POST", "/v1/transactions", json.dumps({"operations": [check]})))
+    answer = db.node.request("POST", "/v1/transactions", json.dumps({"operations": [check]}))
+    assert 'the document "a"' in refusal(answer)
