@@ -111,7 +111,7 @@ const struct command_help LIST_HELP = {
             {"The three most expensive products under 50",
              "coracle list products price:lt=50 --sort -price --limit 3"},
             {"The open orders, each with its customer",
-             "coracle list orders status:eq=open --fields id,quantity \\\n"
+             "coracle list orders status:eq=open --fields id,quantity,customer.name \\\n"
              "  --join '{\"customer\": {\"one\": \"customers\", \"by\": \"customerId\"}}'"},
             {"The revenue of each product, with the greatest first",
              "coracle list orders --group product.name --sum revenue --sort -sum.revenue \\\n"
