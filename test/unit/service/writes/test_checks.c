@@ -352,7 +352,7 @@ TEST(a_new_proposal_checks_again) {
 #define HAS(part) ",'filter':{'$has':{" part "}}"
 #define STAYS_OF_ADA "'path':'guests/ada'" JOIN("'count':'stays','by':'guest'")
 #define OF_OLDER_GUESTS "'path':'stays'" HAS(GUEST ",'filter':{'age':{'gt':38}}")
-#define BY_AGE "'path':'stays','sort':'j.age','limit':1" JOIN(GUEST) ONLY("id")
+#define BY_AGE "'path':'stays','sort':'j.age','limit':1" JOIN(GUEST) ONLY("id,j")
 #define OVER_38 "'path':'stays','filter':{'j.age':{'gt':38}}" JOIN(GUEST)
 #define DAYS(more) "'path':'guests'" more JOIN("'sum':'stays','by':'guest','of':'day'")
 #define TWICE "'path':'stays/a','compute':{'x':{'times':['day',2]}}" ONLY("room")
@@ -449,8 +449,14 @@ static const struct race {
     {ROOM_7 JOIN(GUEST), NULL, {"guests", "bob", "'age':41", 0, 0}, PASSES},
     {ROOM_7 JOIN(GUEST), NULL, {"guests", NULL, NULL, 0, 0}, FAILS},
     {ROOM_7 JOIN(GUEST), ANY, {"guests", "ada", NULL, 0, 0}, PASSES},
-    {ROOM_OF_A JOIN(GUEST), NULL, {"stays", "a", "'room':7,'guest':'ada'", 0, 0}, PASSES},
-    {ROOM_OF_A JOIN(GUEST), NULL, {"stays", "a", "'room':7,'guest':'bob'", 0, 0}, FAILS},
+    {"'path':'stays/a'" ONLY("room,j") JOIN(GUEST),
+     NULL,
+     {"stays", "a", "'room':7,'guest':'ada'", 0, 0},
+     PASSES},
+    {"'path':'stays/a'" ONLY("room,j") JOIN(GUEST),
+     NULL,
+     {"stays", "a", "'room':7,'guest':'bob'", 0, 0},
+     FAILS},
     {STAYS_OF_ADA, NULL, {"guests", "ada", "'age':37", 0, 0}, FAILS},
     {STAYS_OF_ADA, NULL, {"stays", "z", "'guest':'ada'", 0, 0}, FAILS},
     {STAYS_OF_ADA, NULL, {"stays", "a", "'guest':'bob'", 0, 0}, FAILS},
@@ -738,7 +744,8 @@ TEST(a_committed_check_was_true_at_its_place) {
       "'path':'stays','sort':'room','offset':1,'limit':2,'count':false" ONLY("room"),
       "'path':'stays','after':'a','limit':2,'expand':'guest:guests'" ONLY("id"),
       STAYS_OF_ADA,
-      "'path':'guests'" JOIN(STAYS ",'sort':'day','limit':1" JOIN("'count':'stays','by':'guest'")) ONLY("id"),
+      "'path':'guests'" JOIN(STAYS ",'sort':'day','limit':1" JOIN("'count':'stays','by':'guest'"))
+          ONLY("id,j"),
       "'path':'stays','limit':0" HAS("'one':'stays','by':'guest','filter':{'room':7}"),
       "'path':'stays','group':'room','filter':{'$or':[{'day':3},{'$not':{'$has':{" GUEST "}}}]}",
       "'path':'stays','limit':1,'count':false" HAS(GUEST HAS(STAYS ",'filter':{'room':8}")) ONLY("id"),
@@ -819,9 +826,9 @@ TEST(a_committed_check_with_relations_was_true_at_its_place) {
       "'path':'boards/7'" JOIN(PART("count", "lists", HAS(PART("many", "cards", "")))) ONLY("id"),
       "'path':'boards'" JOIN(PART("first", "lists", ",'sort':'-n','fields':'id'")) ONLY("id"),
       "'path':'boards','limit':1" JOIN(PART("many", "lists", N_IS_1 ",'limit':1")),
-      "'path':'cards'" JOIN(PART("one", "lists", N_IS_1)) ONLY("id"),
-      "'path':'cards/a'" JOIN(PART("many", "cards", "")) ONLY("id"),
-      "'path':'cards/a'" JOIN("'one':'lists','by':'ups.*'") ONLY("n"),
+      "'path':'cards'" JOIN(PART("one", "lists", N_IS_1)) ONLY("id,j"),
+      "'path':'cards/a'" JOIN(PART("many", "cards", "")) ONLY("id,j"),
+      "'path':'cards/a'" JOIN("'one':'lists','by':'ups.*'") ONLY("n,j"),
       "'path':'lists/7'" JOIN("'many':'cards','by':'ups.*'"),
       "'path':'lists/b'" JOIN("'first':'cards','by':'id'"),
       "'path':'boards'" HAS(PART("many", "lists", HAS(PART("many", "cards", N_IS_1)))),
@@ -830,14 +837,14 @@ TEST(a_committed_check_with_relations_was_true_at_its_place) {
       "'path':'cards','sort':'n','limit':1,'count':false" HAS(PART("one", "lists", "")) ONLY("id"),
       "'path':'lists','filter':{'$not':{'$has':{" PART("many", "cards", N_IS_1) "}}}",
       "'path':'lists','limit':0,'filter':{'$or':[{'n':1},{'$has':{" PART("one", "boards", N_IS_1) "}}]}",
-      "'path':'cards','sort':'j.n','limit':1,'count':false" JOIN(PART("one", "lists", "")) ONLY("id"),
+      "'path':'cards','sort':'j.n','limit':1,'count':false" JOIN(PART("one", "lists", "")) ONLY("id,j"),
       "'path':'cards','limit':0,'filter':{'j.j.n':1}" JOIN(
           PART("one", "lists", JOIN(PART("one", "boards", "")))),
       "'path':'cards','group':'j.n','sum':'n','having':{'count':1}" JOIN(PART("one", "lists", "")),
       "'path':'boards','group':'j'" JOIN(PART("sum", "lists", ",'of':'n'")),
       "'path':'boards/a'" JOIN(PART("avg", "lists", ",'of':'n'")) ONLY("id"),
       "'path':'lists'" JOIN(PART("max", "cards", ",'of':'ups'")) ONLY("id"),
-      "'path':'cards/a','compute':{'x':{'plus':['n','j.n']}}" JOIN(PART("one", "lists", "")) ONLY("id"),
+      "'path':'cards/a','compute':{'x':{'plus':['n','j.n']}}" JOIN(PART("one", "lists", "")) ONLY("id,j"),
       "'path':'cards','compute':{'x':{'minus':[1,'n']}}" ONLY("id"),
   };
   const char *given = getenv("CORACLE_RACES");
