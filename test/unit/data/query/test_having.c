@@ -74,7 +74,7 @@ TEST(having_comes_before_the_page_and_the_count) {
       {"sum=n&having={'sum.n':0.30}", "a", "1"},
       {"sum=n&having={'sum.n':{'gt':0}}&sort=-sum.n&limit=2", "cb", "3"},
       {"sum=n&having={'sum.n':{'gt':2}}&n:lt=6", "bc", "2"},
-      {"avg=n&having={'avg.n':{'eq':null}}", "d", "1"},
+      {"avg=n&having={'avg.n':{'isNull':true}}", "d", "1"},
       {"avg=n&having={'avg.n':{'gtField':'count'}}", "b", "1"},
       {"min=n&max=n&having={'min.n':{'ltField':'max.n'}}", "ac", "2"},
       {"having={'$or':[{'team':{'exists':false}},{'group.team':{'gte':'d'}}]}", "d-", "2"},

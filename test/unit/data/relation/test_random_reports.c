@@ -140,12 +140,12 @@ static const char *pick_path(const struct model *m) {
 static void append_filter(const struct model *m, unsigned depth, struct bytes *out) {
   static const char *const on_numbers[] = {"1",
                                            "0",
-                                           "null",
+                                           "{'isNull':true}",
                                            "{'gt':1}",
                                            "{'lte':2.0}",
                                            "{'ne':0}",
-                                           "{'eq':null}",
-                                           "{'in':[1,2,null]}",
+                                           "{'isNull':true,'exists':true}",
+                                           "{'in':[1,2]}",
                                            "{'isNull':false}",
                                            "{'exists':true}",
                                            "{'notIn':[1,null]}",
@@ -205,7 +205,7 @@ static void append_groups(const struct model *m, struct bytes *out) {
 /* Appends the parameters, and returns the headers. */
 static const char *draw_request(const struct model *m, struct bytes *out) {
   static const char *const limits[] = {"0", "1", "3", "3", "10", "50"};
-  static const char *const conditions[] = {"eq=1", "lt=2", "in=2,null", "ne=1"};
+  static const char *const conditions[] = {"eq=1", "lt=2", "in=2,3", "ne=1"};
   /* An export that fails has a status only in its first slice, so unfit values meet none. */
   size_t kind = below(10);
   if (unfit_per_mille > 0 && (kind == 0 || kind == 4)) kind = 9;

@@ -49,7 +49,7 @@ TEST(reports_have_the_documented_results) {
       {WITH_CUSTOMER ",'group':'customer.name','sum':'total','having':{'count':1}",
        "[{'group':{'customer.name':'Bob'},'count':1,'sum':{'total':10.1}},{'group':{},'count':1,'sum':{'"
        "total':7}}]"},
-      {WITH_CUSTOMER ",'filter':{'customer':null},'max':'id'", "'count':1,'max':{'id':'d'}"},
+      {WITH_CUSTOMER ",'filter':{'customer':{'isNull':true}},'max':'id'", "'count':1,'max':{'id':'d'}"},
       {WITH_CUSTOMER ",'filter':{'customer.name':{'in':['Abe','Zed']}}", "'documents':[]"},
       {"'path':'orders','fields':'id','sort':'-customer.name','limit':3,'join':{" CUSTOMER
        ",'fields':'name','filter':{'id':1}}}",
@@ -173,7 +173,7 @@ TEST(the_table_of_a_parent_converts_the_operands) {
        "'count':2,"},
       {WITH_CUSTOMER ",'fields':'id,customer','where':'customer.code:lt=9'", "'count':1,"},
       {"'path':'customers','where':'code:lt=9'", "'count':1,"},
-      {WITH_CUSTOMER ",'fields':'id,customer','where':'customer.code:eq=null'", "'count':0,"},
+      {WITH_CUSTOMER ",'fields':'id,customer','where':'customer.code:isNull=true'", "'count':0,"},
       {"'path':'orders','join':{'j':{'max':'customers','by':'orderId','of':'since'}},'filter':{'j':'2030-01-"
        "01T02:00:00+02:00'}",
        "'j':'2030-01-01T00:00:00.000Z'}],'count':1,"},
