@@ -13,17 +13,6 @@ void part_close_totals(const struct part *part, union total *totals, size_t n) {
   for (size_t i = 0; part->run->long_totals_n > 0 && i < n; i++) total_close(part, &totals[i]);
 }
 
-static void fail_for_digits(const struct part *part) {
-  struct bytes *error = &part->all->run->error;
-  if (error->n > 0) return;
-  bytes_append_string(error, "The join \"");
-  part_append_label(part, error);
-  bytes_printf(error,
-               "\" has a number or a sum with more than %d digits before the decimal point. Leave such "
-               "documents out with a filter.",
-               DECIMAL_DIGITS_MAX);
-}
-
 static void add_to_sum(struct part *part, union total *total, const struct number *number, size_t *budget) {
   const bool was_long = total->sum.decimal != NULL;
   if (!number_add(&total->sum, number)) total->is_too_large = true;
@@ -42,41 +31,60 @@ static void keep_extreme(const struct part *part, union total *total, struct sli
   if (difference < 0 || (difference == 0 && slice_compare(value, total->extreme) < 0)) total->extreme = value;
 }
 
-void total_add_value(struct part *part, union total *total, struct slice value, size_t *budget) {
+static void note_unfit(union total *total, const struct store_record *child, size_t path,
+                       enum unfit_kind kind) {
+  if (total->unfit_child != NULL) return;
+  total->unfit_child = child;
+  total->unfit_path = (uint8_t)path;
+  total->unfit_kind = (uint8_t)kind;
+}
+
+/* Adds one value, and returns false if it is unfit. A min or max keeps pointing to it. */
+static bool add_value(struct part *part, union total *total, struct slice value, size_t *budget) {
   const enum json_type type = json_type(value);
   if (!part_gives_number(part)) {
     if (type == JSON_NUMBER || type == JSON_STRING) keep_extreme(part, total, value, budget);
-    return;
+    return true;
   }
-  if (type != JSON_NUMBER) return;
+  if (type != JSON_NUMBER) return type == JSON_NULL;
   struct number number;
   if (!number_read(&number, value)) total->is_too_large = true;
   add_to_sum(part, total, &number, budget);
   number_close(&number);
   total->numbers_n++;
   budget_spend(budget, VALUE_UNITS + value.n);
+  return true;
 }
 
-void total_add_expression(struct part *part, union total *total, const struct slice values[],
-                          size_t *budget) {
+static void add_expression(struct part *part, union total *total, const struct slice values[],
+                           uint64_t in_arrays, const struct store_record *child, size_t *budget) {
   struct operand_values operands;
   struct number number;
   operands.texts = values;
+  operands.in_arrays = in_arrays;
   operands.parsed = 0;
   const enum expression_result result = expression_evaluate(part->of_expression, &operands, &number, budget);
   operand_values_clear(&operands);
   total->is_too_large |= result == RESULT_IS_TOO_LARGE;
+  if (result == RESULT_IS_UNFIT) note_unfit(total, child, operands.unfit_field, operands.unfit_kind);
   if (result != RESULT_IS_NUMBER) return;
   add_to_sum(part, total, &number, budget);
   number_close(&number);
   total->numbers_n++;
 }
 
+void total_add_numbers(struct part *part, union total *total, const struct slice values[], size_t *budget) {
+  if (part->of_expression != NULL)
+    add_expression(part, total, values, 0, NULL, budget);
+  else
+    add_value(part, total, values[part->of.path], budget);
+}
+
 bool total_add_match(struct part *part, union total *total, const struct evaluator *e,
                      const struct store_record *match, size_t *budget) {
   struct part_run *run = part->run;
   if (part->of_expression != NULL) {
-    total_add_expression(part, total, e->finder.found, budget);
+    add_expression(part, total, e->finder.found, e->finder.in_arrays, match, budget);
     return true;
   }
   if (!run->has_of_values) {
@@ -84,7 +92,8 @@ bool total_add_match(struct part *part, union total *total, const struct evaluat
     const bool is_in_array = (e->finder.in_arrays & bit_at(part->of.path)) != 0;
     if (value.at == NULL && !is_in_array) return true;
     if (!is_in_array && part->of.rest.n == 0 && value.at[0] != '[') {
-      total_add_value(part, total, value, budget);
+      if (!add_value(part, total, value, budget))
+        note_unfit(total, match, part->of.path, unfit_kind_of(value));
       return true;
     }
     json_values_begin_found(&run->of_values, &e->finder, &part->selection->query.paths, part->of.path,
@@ -93,7 +102,8 @@ bool total_add_match(struct part *part, union total *total, const struct evaluat
 
   enum json_values_result next;
   while ((next = json_values_next(&run->of_values, budget)) == JSON_VALUES_NEXT)
-    total_add_value(part, total, run->of_values.value, budget);
+    if (!add_value(part, total, run->of_values.value, budget))
+      note_unfit(total, match, part->of.path, UNFIT_ELEMENT);
   run->has_of_values = next == JSON_VALUES_MORE;
   return !run->has_of_values;
 }
@@ -103,16 +113,43 @@ void total_add(struct part *part, union total *total, const union total *other, 
     add_to_sum(part, total, &other->sum, budget);
     total->numbers_n += other->numbers_n;
     total->is_too_large |= other->is_too_large;
+    if (other->unfit_child != NULL)
+      note_unfit(total, other->unfit_child, other->unfit_path, other->unfit_kind);
   } else if (other->extreme.at != NULL) {
     keep_extreme(part, total, other->extreme, budget);
   }
 }
 
+static const union total *total_of_result(const struct part_run *run, struct document_span result) {
+  return result.first > 0 ? &run->kept_totals.at[result.first - 1] : &run->probe.total;
+}
+
+void part_explain_total(const struct part *part, struct document_span result, struct bytes *error) {
+  const union total *total = total_of_result(part->run, result);
+  bytes_append_string(error, "The join \"");
+  part_append_label(part, error);
+  bytes_append_string(error, "\"");
+  if (total->unfit_child == NULL) {
+    bytes_printf(error,
+                 " has a number or a sum with more than %d digits before the decimal point. Leave such "
+                 "documents out with a filter.",
+                 DECIMAL_DIGITS_MAX);
+    return;
+  }
+  const struct json_path *operand = &part->selection->query.paths.paths[total->unfit_path];
+  unfit_explain(&(struct unfit_value){.kind = total->unfit_kind,
+                                      .id = store_record_id(total->unfit_child),
+                                      .collection = part_collection(part),
+                                      .field = part->of_expression != NULL ? *operand : part->of_path,
+                                      .filter = "the join's filter"},
+                error);
+}
+
 struct slice part_total_text(struct part *part, struct document_span result, size_t *budget) {
   struct part_run *run = part->run;
-  const union total *total = result.first > 0 ? &run->kept_totals.at[result.first - 1] : &run->probe.total;
+  const union total *total = total_of_result(run, result);
   if (!part_gives_number(part)) return total->extreme.at != NULL ? total->extreme : slice_of("null");
-  if (total->is_too_large) fail_for_digits(part);
+  if (total->is_too_large || total->unfit_child != NULL) return (struct slice){0};
   if (part->kind == PART_AVG && total->numbers_n == 0) return slice_of("null");
   /* The children of one parent often follow each other, and a division is slow. */
   if (result.first > 0 && result.first == run->written_total) return run->total_text;

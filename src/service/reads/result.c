@@ -140,9 +140,9 @@ static void end_list(struct read_result *result, struct reading *r, uint64_t cou
 }
 
 static bool write_plan(const struct named_read *read, struct reading *r, const struct exchange *x,
-                       const struct scan_report *scan, size_t returned, size_t *budget) {
+                       const struct scan_report *scan, size_t returned) {
   bytes_append_string(&r->text, "{\"status\":200,\"etag\":null,\"plan\":");
-  budget_spend(budget, explain_write_plan(x, scan, read->listing, &r->advice, returned, &r->text));
+  explain_write_plan(x, scan, read->listing, &r->advice, returned, &r->text);
   return true;
 }
 
@@ -182,7 +182,7 @@ static bool write_page(struct read_result *result, struct reading *r, const stru
   if (!page_find(page, r, x, budget) || !guard_rows(result, r, x, budget)) return false;
   if (!explain_prepare(x, r, &page->scan, listing->explains, budget)) return false;
   if (result->read->only_counts) page->rows_n = 0;
-  if (listing->explains) return write_plan(result->read, r, x, &page->scan.report, page->rows_n, budget);
+  if (listing->explains) return write_plan(result->read, r, x, &page->scan.report, page->rows_n);
   begin_list(result, r);
   if (!page_write(page, r, x, budget)) return false;
   const struct place *last = page_next_after(page);
@@ -202,7 +202,7 @@ static bool write_groups(struct read_result *result, struct reading *r, const st
     page->end = 0;
   }
   if (result->read->listing->explains)
-    return write_plan(result->read, r, x, &page->scan.report, (size_t)(page->end - page->first), budget);
+    return write_plan(result->read, r, x, &page->scan.report, (size_t)(page->end - page->first));
   begin_list(result, r);
   while (page->taken < page->end && r->text.n - result->text_from < PAGE_BYTES_MAX) {
     if (*budget == 0) return false;

@@ -121,29 +121,9 @@ struct response response_new(struct api *api, const struct api_view *view, const
                        .offers_basic = call->offers_basic,
                        .prefix = slice_of_bytes(&call->prefix),
                        .change_revision = call->change_revision,
-                       .actions_n = call->actions_n,
-                       .warnings = &call->warnings};
+                       .actions_n = call->actions_n};
   attachments_prepare_response(call, &r);
   return r;
-}
-
-/* Commands and clients print a warning without decoding it, so its own sentences should have no comma. */
-void response_add_warning(struct api_call *call, struct slice text) {
-  /* Some proxies take only 4 KiB of headers. One warning with the longest names still fits. */
-  enum { WARNINGS_BYTES_MAX = 1400 };
-  struct bytes *all = &call->warnings;
-  const size_t before = all->n;
-  if (before > 0) bytes_append_string(all, ", ");
-  const size_t from = all->n;
-  for (size_t i = 0; i < text.n; i++) {
-    const unsigned char c = (unsigned char)text.at[i];
-    if (c < ' ' || c > '~' || c == ',' || c == '%')
-      percent_encode(all, (struct slice){&text.at[i], 1});
-    else
-      bytes_append(all, &c, 1);
-  }
-  if (all->n > WARNINGS_BYTES_MAX || memmem(all->data, before, all->data + from, all->n - from) != NULL)
-    all->n = before;
 }
 
 void response_begin(const struct response *r, int status, enum cache_policy cache) {
@@ -181,8 +161,6 @@ void response_begin(const struct response *r, int status, enum cache_policy cach
     http_response_header_u64(r->out, "Coracle-Actions", r->actions_n);
   if (r->stale && r->view->freshness_known)
     http_response_header_u64(r->out, "Coracle-Staleness-Ms", r->view->staleness_ms);
-  if (r->warnings != NULL && r->warnings->n > 0)
-    http_response_header(r->out, "Coracle-Warning", slice_of_bytes(r->warnings));
   cors_write_headers(&r->api->origins, r->origin, r->out);
 }
 

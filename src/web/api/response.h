@@ -33,15 +33,10 @@ struct response {
   uint64_t change_revision; /* the value of Coracle-Change for a success, or 0 */
   bool is_half_done;        /* the error leaves a part of the change, so it has that header too */
   uint64_t actions_n;       /* the value of Coracle-Actions for a success, or 0 */
-  const struct bytes *warnings; /* the call's, which may grow until the response begins; not owned */
 };
 
 struct response response_new(struct api *, const struct api_view *, const struct api_call *,
                              struct bytes *out);
-
-/* Adds a text to the header Coracle-Warning of the call's response, unless the header has it already or is
- * full. Commas separate the texts. Within one, commas, % and all but printable ASCII are percent-encoded. */
-void response_add_warning(struct api_call *, struct slice text);
 
 /* Writes the WWW-Authenticate headers of a 401, with a new nonce of this node. */
 void response_write_challenges(struct api *, uint64_t now_ms, bool offers_basic, struct bytes *out);

@@ -81,15 +81,19 @@ def check_pages(r, node, path, filter, documents, wanted, seen):
 
 def check_groups(r, node, path, wanted):
     field, total = r.choice([("paid", "m.k"), ("m.u", "n"), ("name", "n")])
-    expected, sums = Counter(), Counter()
+    expected, sums, is_unfit = Counter(), Counter(), False
     for document in wanted:
         def elements(path):
             return [each for value in values_at(document, path.split("."))
                     for each in (value if isinstance(value, list) else [value])]
+        is_unfit |= any(value is not None and type(value) not in (int, float) for value in elements(total))
         for group in {json.dumps({field: value}) for value in elements(field)} or {"{}"}:
             expected[group] += 1
             sums[group] += sum(value for value in elements(total) if type(value) in (int, float))
     answer = node.request("GET", f"{path}&group={field}&sum={total}")
+    if is_unfit:
+        assert answer.status == 400 and "takes only numbers" in answer.json()["detail"], answer
+        return
     assert answer.status == 200, answer
     assert {json.dumps(g["group"]): (g["count"], round(g["sum"][total], 3)) for g in answer.json()} == \
         {group: (count, round(sums[group], 3)) for group, count in expected.items()}
