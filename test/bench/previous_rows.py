@@ -384,6 +384,17 @@ def delete_copies(filter: str) -> Work:
     return work
 
 
+def patch_all(patch: Callable[[int], object]) -> Work:
+    """The filter takes all documents."""
+
+    def work(nodes: Nodes, numbers: range) -> None:
+        changed = ask(nodes.leader, "PATCH", f"{ORDERS}?id:exists=true&limit=all", patch(numbers.start))["changed"]
+        if changed != nodes.documents:
+            raise Failure("some orders were not patched")
+
+    return work
+
+
 def delete_nine_in_ten(nodes: Nodes) -> None:
     """The totals are spread evenly below 1,000, so the remaining orders are scattered over the memory."""
     if ask(nodes.leader, "DELETE", f"{ORDERS}?total:gte=100&limit=all")["changed"] < 0.8 * nodes.documents:
@@ -433,6 +444,9 @@ ROWS = [
     Row("bulk delete without a check", EMPTY, delete_copies("status:exists=true"), between=load_copies),
     Row("bulk delete by a range", EMPTY, delete_copies("total:gte=0"), between=load_copies),
     Row("bulk delete by a negation", EMPTY, delete_copies("status:ne=none"), between=load_copies),
+    Row("bulk delete by an absence", EMPTY, delete_copies("owner:isNull=true"), between=load_copies),
+    Row("bulk patch", PLAIN, patch_all(lambda n: {"stage": f"s{n}"})),
+    Row("bulk increment", PLAIN, patch_all(lambda _: increment("created")), does_more_since=(0, 12)),
     Row("scan of times in UTC", TIMES, events_since("utc"), 10),
     Row("scan of times with offsets", TIMES, events_since("local"), 10, does_more_since=(0, 12)),
     Row("page of times in UTC", INDEXED_TIMES, events_since("utc"), 500),
@@ -443,6 +457,8 @@ ROWS = [
     Row("scan of 50 fields in turn", WIDE, send(scan_sensor, at_once=1), SENSORS),
     Row("write to a table", TABLE, send(put), 500),
     Row("patch in a table", TABLE, send(count_view), 500),
+    Row("bulk patch in a table", TABLE, patch_all(lambda n: {"stage": f"s{n}"})),
+    Row("bulk increment in a table", TABLE, patch_all(lambda _: increment("created")), does_more_since=(0, 12)),
     Row("write with a reference", RELATED, send(put), 300),
     Row("insert with a serial id", RELATED, send(lambda n, _: Request("POST", VISITS, {"n": n})), 500),
     Row("page with a join", RELATED, page(lambda n: f"after=o{n % 100:07}&join={WITH_USER}", '"buyer"'), 300),

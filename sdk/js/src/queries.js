@@ -8,7 +8,7 @@ import { refuseOrderOfDurations } from './durations.js';
 import { isGiven, nameOf, searchParameters } from './encode.js';
 import { FieldsSince } from './fields_since.js';
 import { encodeFilter, encodeInnerFilter, operatorsIn } from './filter.js';
-import { DERIVED, encodeDerived, encodeJoins, groupReviver, rowReviver } from './joins.js';
+import { DERIVED, encodeDerived, groupReviver, rowReviver } from './joins.js';
 import { LONG_PAGE_MAX, PAGE_MAX } from './matches.js';
 import {
   ANY, COUNT, FIELDS, FILTER, FLAG, NO_JOINS, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, documentOptionsOf, isOn,
@@ -109,9 +109,7 @@ export function listQuery(call, collection, filter, given) {
 export function countQuery(collection, filter, given) {
   const options = checkOptions(READ_CALLS.count, given);
   const { join, compute, signal } = options;
-  // A GET returns a document even for a count. A read with joins is never a GET, and `fields` would have to name them.
-  const fields = encodeJoins(join) ? undefined : 'id';
-  const wanted = listQuery('page', collection, filter, { limit: 0, fields, join, compute, signal });
+  const wanted = listQuery('page', collection, filter, { limit: 0, fields: 'id', join, compute, signal });
   return { ...wanted, parameters: { ...wanted.parameters, ...textParameters(options) } };
 }
 

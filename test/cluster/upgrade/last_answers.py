@@ -15,7 +15,7 @@ from pathlib import Path
 from urllib.parse import quote, urlencode
 
 import pytest
-from filter_model import (PERIOD, Condition, Junction, all_conditions, as_json, as_query, draw_condition,
+from filter_model import (PERIOD, Condition, Junction, all_conditions, as_json, as_parameter, as_query, draw_condition,
                           draw_documents, draw_filter, instant_of, matches, values_at)
 from last_release import OLD_BINARY, of_old_nodes
 from lines import NDJSON
@@ -109,7 +109,7 @@ def test_http(nodes, measured):
             sort = r.choice(SORTS)
             compare(nodes, documents, request("GET", f"{query}&sort={sort}"), seen, what, sort)
         elif kind == "shape":
-            shape = {name: each if isinstance(each, str) else json.dumps(each) for name, each in r.choice(SHAPES).items()}
+            shape = {name: json.dumps(each).strip('"') for name, each in r.choice(SHAPES).items()}
             compare(nodes, documents, request("GET", f"{query}&{urlencode(shape)}"), seen, f"{what}, {shape}")
         else:
             query += "&limit=1" if kind == "claim" else "&limit=all"
@@ -117,8 +117,9 @@ def test_http(nodes, measured):
             if kind == "claim" and takes_a_period(filter):
                 continue  # the last release passed over a time within it, and was refused once no other match was left
             changed = compare(nodes, documents, call, seen, what)
-            wanted = {str(document["id"]) for document in documents if changed is not None and matches(filter, document)}
-            assert changed is None or (changed == wanted if kind == "delete" else changed <= wanted), what
+            if changed is not None:
+                wanted = {str(document["id"]) for document in documents if matches(filter, document)}
+                assert changed == wanted if kind == "delete" else changed <= wanted, what
     measured(f"requests beside the last release, seed {SEED}: {dict(sorted(seen.items()))}")
     assert all(seen[outcome] > 0 for outcome in OUTCOMES.values())
 
@@ -148,7 +149,8 @@ import { Coracle } from './client.mjs';
 for await (const line of createInterface(process.stdin)) {
   const [address, call, filter] = JSON.parse(line), db = new Coracle([address]), items = db.collection('items');
   const calls = { list: () => items.list(filter).toArray(), delete: () => items.deleteAll(filter),
-                  patch: () => items.patchAll(filter, { taken: true }) };
+                  patch: () => items.patchAll(filter, { taken: true }),
+                  count: () => items.count(filter, { join: { parent: { one: 'items', by: 'n' } } }) };
   console.log(JSON.stringify(await (async () => calls[call]())().catch(() => null)));
   await db.close();
 }"""),
@@ -160,7 +162,8 @@ for line in sys.stdin:
     with Coracle([address]) as db:
         items = db["items"]
         calls = dict(list=lambda: list(items.list(filter)), delete=lambda: items.delete_all(filter),
-                     patch=lambda: items.patch_all(filter, {"taken": True}))
+                     patch=lambda: items.patch_all(filter, {"taken": True}),
+                     count=lambda: items.count(filter, join={"parent": {"one": "items", "by": "n"}}))
         try:
             print(json.dumps(calls[call](), default=float), flush=True)
         except (CoracleError, TypeError, ValueError):
@@ -173,20 +176,23 @@ def test_the_last_clients(nodes, measured, tmp_path: Path, language):
     interpreter, client, main, text = PROGRAMS[language]
     (tmp_path / client).write_bytes(nodes[0].get(f"/client.{language}").body)
     (tmp_path / main).write_text(text)
-    seen = Counter()
+    seen, calls = Counter(), Counter()
     with subprocess.Popen([interpreter, main], cwd=tmp_path, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
                           preexec_fn=die_with_parent) as program:
         for number in range(FILTERS // 5):
             r = random.Random(f"{SEED} {language} {number}")
-            documents, filter, name = draw_documents(r, 40), as_json(draw_filter(r)), r.choice(["list", "delete", "patch"])
+            documents, filter = draw_documents(r, 40), as_json(draw_filter(r))
+            name = r.choice(["list", "count", "delete", "patch"])
 
             def call(node):
                 print(json.dumps([node.address, name, filter]), file=program.stdin, flush=True)
                 return json.loads(program.stdout.readline())
 
+            accepted = seen["accepted by both"]
             compare(nodes, documents, call, seen, f"seed {SEED}: {name}, {filter}")
+            calls[name] += seen["accepted by both"] - accepted
     measured(f"the last release's client.{language}, seed {SEED}: {dict(sorted(seen.items()))}")
-    assert seen["accepted by both"] > FILTERS // 20
+    assert len(calls) == 4 and all(calls.values())
 
 
 # ---- The forms that refusals show
@@ -204,8 +210,10 @@ def forms_in(detail, condition, documents):
 
     if "is missing" in detail:
         spared = json.JSONDecoder().raw_decode(detail, detail.index("add {") + len("add "))[0]
-        beside = ("filter=" + quote(json.dumps(spared)) + "&" + as_query(Junction("$and", [condition])) if condition.in_url
-                  else "filter=" + quote(json.dumps({"$and": [spared, as_json(condition)]})))
+        if condition.in_url:
+            beside = f"filter={quote(json.dumps(spared))}&{as_parameter(condition)}"
+        else:
+            beside = "filter=" + quote(json.dumps({"$and": [spared, as_json(condition)]}))
         return [beside, after("replace the condition with")]
 
     # The user knows whether the field is an array, and whether it has the text.
@@ -243,7 +251,8 @@ def test_each_form_works_and_takes_no_more(nodes, measured):
         for node in nodes:
             fill(node, documents)
         refusal = new.request("DELETE", f"{COLLECTIONS}items?{query}&limit=all&dry_run=true").json().get("detail", "")
-        if "with null" not in refusal and "is missing" not in refusal or len(condition.values) > 1 and None in condition.values:
+        is_longer_list = len(condition.values) > 1 and None in condition.values  # its form is only a part
+        if is_longer_list or not re.search("with null|is missing", refusal):
             continue
 
         old_ids = {each["id"] for each in old.get(f"{COLLECTIONS}items?{query}").json()}
