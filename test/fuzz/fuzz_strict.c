@@ -161,23 +161,24 @@ static const struct comparison {
     {"{'at':", "}", EQUAL, false},
     {"{'at':{'ne':", "}}", EARLIER | LATER, false},
     {"{'at':{'lt':", "}}", EARLIER, true},
-    {"{'at':{'lte':", "}}", EARLIER | EQUAL, false},
-    {"{'at':{'gt':", "}}", LATER, false},
+    {"{'at':{'lte':", "}}", EARLIER | EQUAL, true},
+    {"{'at':{'gt':", "}}", LATER, true},
     {"{'at':{'gte':", "}}", EQUAL | LATER, true},
     {"{'at':{'in':['5555-05-05T05:05+05',", "]}}", EQUAL, false},
     {"{'all':{'contains':", "}}", EQUAL, false},
-    {"{'all.*':{'gt':", "}}", LATER, false},
+    {"{'all.*':{'gt':", "}}", LATER, true},
     {"{'all':{'any':{'lt':", "}}}", EARLIER, true},
 };
 
 /* Stores the moment's millisecond and its neighbours, and returns how many of them must match. */
-static long add_times_around(struct node *node, struct moment moment, const struct comparison *comparison) {
+static long add_times_around(struct node *node, struct moment moment, bool is_period,
+                             const struct comparison *comparison) {
   long count = 0;
   for (int64_t ms = moment.ms - 1; ms <= moment.ms + 1; ms++) {
     if (ms < FIRST_MS || ms > LAST_MS) continue;
     add_time(node, ms);
     unsigned order = ms > moment.ms ? LATER : EARLIER;
-    if (ms == moment.ms && !moment.is_between) order = EQUAL;
+    if (is_period ? ms >= moment.ms : ms == moment.ms && !moment.is_between) order = EQUAL;
     if ((comparison->matches & order) != 0) count++;
   }
   return count;
@@ -197,10 +198,10 @@ static void fuzz_time(struct fuzz_input *in, struct node *node, size_t slice_uni
 
   struct moment moment;
   long expected = REFUSED;
-  if (read_moment(&text, &moment) ||
-      (comparison->takes_period && read_period(slice_of_bytes(&text), &moment))) {
+  const bool is_period = comparison->takes_period && read_period(slice_of_bytes(&text), &moment);
+  if (is_period || read_moment(&text, &moment)) {
     if (is_table) moment.is_between = false; /* it cuts the further digits */
-    expected = add_times_around(node, moment, comparison);
+    expected = add_times_around(node, moment, is_period, comparison);
   }
   FUZZ_CHECK(count_matches(node, "strict", &filter, slice_units) == expected);
   bytes_close(&text);

@@ -344,6 +344,7 @@ static bool may_refuse(const struct table_clients *c, const struct table_call *c
   if (answer->status == 503 || answer->status == 504 || answer->status == 507) return !c->is_calm;
   const char *body = (const char *)answer->body.data;
   if (call->kind != CALL_WRITE) {
+    if (strstr(body, "takes only numbers") != NULL) return table_has_unfit_values(&c->table);
     const bool is_nested = strstr(body, "an object there") != NULL || strstr(body, "an array within") != NULL;
     return is_nested ? table_has_nested_values(&c->table) : strstr(body, "needs a declared search") != NULL;
   }

@@ -65,6 +65,8 @@ void table_draw_row(struct table *, unsigned row, struct bytes *out);
 /* Returns true if some values are objects with fields, or arrays within arrays. A group refuses those, so
  * most runs have none. */
 bool table_has_nested_values(const struct table *);
+/* Returns true if a numeric column may have other values, which a sum refuses. */
+bool table_has_unfit_values(const struct table *);
 void table_draw_patch(struct table *, unsigned row, struct bytes *out);
 void table_draw_filter(struct table *, struct bytes *out);
 /* The fields of a read in POST /v1/reads, without its path and braces. */

@@ -119,6 +119,12 @@ static void draw_odd_scalar(struct table *t, enum column column, struct bytes *o
                                     "\"val1\"", "\"VAL1\"", "-7.5", "1e-50", "12345678901", "\"a\\\"b\""));
 }
 
+bool table_has_unfit_values(const struct table *t) {
+  return t->columns[SIZE].messy_percent + t->columns[PRICE].messy_percent +
+             t->columns[QUANTITY].messy_percent >
+         0;
+}
+
 bool table_has_nested_values(const struct table *t) {
   return t->sim->plan.seed % 3 == 0;
 }
@@ -208,7 +214,11 @@ static void draw_usual_value(struct table *t, enum column column, struct bytes *
 }
 
 static void draw_operand(struct table *t, enum column column, struct bytes *out) {
-  (happens(t->sim, 92) ? draw_usual_value : draw_odd_scalar)(t, column, out);
+  const size_t start = out->n;
+  do { /* null is no value in a filter */
+    out->n = start;
+    (happens(t->sim, 92) ? draw_usual_value : draw_odd_scalar)(t, column, out);
+  } while (strcmp(bytes_text(out) + start, "null") == 0);
 }
 
 static void draw_text(struct table *t, enum column column, bool may_cut, struct bytes *out) {
@@ -427,7 +437,8 @@ void table_draw_read(struct table *t, struct bytes *out) {
   bytes_append_string(out, "]}");
   if (happens(s, 5)) {
     bytes_printf(out, ",\"where\":[\"%s:", paths[draw_column(t)]);
-    bytes_printf(out, "%s\"]", ONE_OF(s, "eq=1", "lt=5", "gte=2", "ne=1", "in=1,val1,null", "contains=4"));
+    bytes_printf(out, "%s\"]",
+                 ONE_OF(s, "eq=1", "lt=5", "gte=2", "ne=1", "in=1,val1,true", "ne=null", "contains=4"));
   }
   if (happens(s, 25)) draw_search(t, out);
   if (happens(s, 35)) {

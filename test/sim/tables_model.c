@@ -162,12 +162,8 @@ static bool passes(json_t *value, const char *test, json_t *operand) {
   return strcasecmp(text, part) == 0;
 }
 
-/* A negative test holds if no value passes its opposite. But null in `ne` or `notIn` also rules out a missing
- * field. */
+/* A negative test holds if no value passes its opposite. */
 static bool holds(const struct values *values, const char *test, json_t *operand) {
-  if (values->n == 0 && is(test, "ne")) return !json_is_null(operand);
-  if (values->n == 0 && is(test, "notIn")) return !passes(json_null(), "in", operand);
-
   const bool is_negative = test[0] == 'n' || is(test, json_is_true(operand) ? "isNull" : "exists");
   if (test[0] == 'n') test = is(test, "ne") ? "eq" : is(test, "notIn") ? "in" : "contains";
   for (size_t i = 0; i < values->n; i++)
@@ -345,11 +341,22 @@ static bool has_right_total(json_t *group, const char *total, const char *path, 
   return json_is_real(shown) && fabs(json_real_value(shown) - sum / (is(total, "avg") ? numbers : 1)) < 1e-5;
 }
 
+/* `path` may be NULL. */
+static bool has_unfit_value(const struct match *all, size_t n, const char *path) {
+  struct values values;
+  for (size_t i = 0; path != NULL && i < n; i++)
+    for (size_t k = find_all(all[i].row, path, ELEMENTS, &values); k > 0; k--)
+      if (!json_is_real(values.at[k - 1]) && !json_is_null(values.at[k - 1])) return true;
+  return false;
+}
+
 /* Checks up to four groups, spread over the page. */
 static const char *check_groups(struct match *all, size_t n, json_t *read, json_t *groups) {
   static const char *const totals[] = {"sum", "avg", "min", "max"};
   const char *paths = text_in(read, "group");
   json_t *edges = json_object_get(read, "buckets");
+  if (has_unfit_value(all, n, text_in(read, "sum")) || has_unfit_value(all, n, text_in(read, "avg")))
+    return "a total has passed over a value that is no number";
   for (size_t g = 0; g < json_array_size(groups); g += 1 + json_array_size(groups) / 4) {
     json_t *group = json_array_get(groups, g), *shown = json_object_get(group, "group");
     size_t members_n = 0;

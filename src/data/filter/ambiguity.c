@@ -398,7 +398,8 @@ static void explain_type(const struct condition *c, struct slice value, struct b
     bytes_append_string(message, "Write true or false, in lower case and without quotes. ");
   else
     bytes_append_string(message, "Write the filter's value in the stored type. ");
-  if (c->field.n > 0)
+  /* That alternative would not make ne take an array. */
+  if (c->field.n > 0 && (type != JSON_ARRAY || c->op != OPERATOR_EQ))
     bytes_append_string(message, "If you do mean values of other types, add the alternative isNull, as in "
                                  "{\"$or\":[{FIELD:{\"isNull\":true}},{FIELD:{\"ne\":VALUE}}]}.");
 }

@@ -26,7 +26,7 @@ void condition_set_field(struct condition *, const struct json_paths *paths, str
 bool condition_set_other_field(struct query *, struct condition *, const struct json_paths *paths,
                                struct query_field, struct bytes *fault);
 /* Returns true if the condition compares with null. */
-bool condition_has_null(const struct condition *);
+bool condition_has_null(const struct condition *, bool is_in_write);
 /* Takes such a condition, once it has all its operands. Only `ne` and `notIn` take null, and this adds the
  * condition that their field exists. `may_enter_arrays` is as for remedy_for_null(). */
 bool condition_accept_null(struct query *, struct condition *, bool may_enter_arrays, struct bytes *fault);

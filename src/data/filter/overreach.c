@@ -200,7 +200,7 @@ static bool filter_overreaches(const struct filter *filter, struct bytes *messag
   for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
     if (c->op == OPERATOR_OR && has_covering_alternatives(c, message)) return true;
     /* With an unset variable, ne would spare none of the documents that its author has meant. */
-    if (condition_has_null(c)) {
+    if (condition_has_null(c, true)) {
       remedy_for_null(c, true, message);
       return true;
     }

@@ -124,10 +124,11 @@ void remedy_for_null(const struct condition *c, bool may_enter_arrays, struct by
   bytes_append_string(message, ".");
 
   if (!has_null_as_text(c)) return;
-  bytes_append_string(message,
-                      is_negative ? " If the field has strings, also add " : " For the text, write ");
+  bytes_append_string(message, is_negative ? " If the field has strings, also add "
+                                           : " For the text, use double quotes, as in ");
   condition_append_field(c, message);
-  bytes_printf(message, ":%s=\"null\".", is_negative ? "ne" : "eq");
+  const char *const names[2][2] = {{"eq", "ne"}, {"contains", "notContains"}};
+  bytes_printf(message, ":%s=\"null\".", names[c->op == OPERATOR_CONTAINS][is_negative]);
 }
 
 /* ---- A missing field ---- */

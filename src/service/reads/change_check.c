@@ -121,8 +121,8 @@ static enum check_verdict list_stored_names(struct change_check *k, const struct
   bytes_append_string(&text, ", which no document has.");
   stored_names_explain(&field->names, &text);
   error_set(error, PROBLEM_INVALID_PARAMETER,
-            "Nothing was changed: the filter %s the field %s If the name is right, leave that condition out, "
-            "since it spares no document.",
+            "Nothing was changed: the filter %s the field %s If the name is right, first store that field in "
+            "one document, even as null, or declare it in a table.",
             field->kind == AMBIGUITY_MISSPELT ? "asks for the absence of" : "negates", bytes_text(&text));
   bytes_close(&text);
   return CHECK_REFUSES;

@@ -154,7 +154,8 @@ static enum check_verdict try_patch(struct exchange *x, struct change_job *c, si
   struct bulk_writer *w = &c->writer;
   if (w->n == 0) {
     const bool has_no_rules = schema_of(x, c).body.n == 0;
-    if (k->sets_plain_values && (has_no_rules || writer_knows_values_fit(w, x, k->match)))
+    const bool has_room = k->match->body_bytes + c->patch.n <= x->api->document_bytes_max;
+    if (k->sets_plain_values && has_room && (has_no_rules || writer_knows_values_fit(w, x, k->match)))
       return CHECK_PASSES;
     change_add_trial(x, c, k->match);
   }

@@ -114,7 +114,7 @@ def test_a_collection_becomes_a_table_and_gets_a_field(session: Session) -> None
     patch = """coracle patch kites --where name:eq=a '{"same": true}'"""
     assert "add the field to the schema" in session.type(patch + " --yes", status=4)
     advice = session.type(patch, status=4)
-    assert "did you mean name?" in advice
+    assert 'Did you mean "name"?' in advice
     save, declare = re.findall(r"'(coracle [^']*)'", advice)
     session.type(f"""{save} | sed 's/"properties": *{{/&"same": {{"default": false}},/' >FILE && {declare}""")
     session.type(patch)

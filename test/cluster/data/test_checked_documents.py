@@ -50,6 +50,11 @@ class Twins:
         self.put("d", '{"n":4,"m":4,"at":"2026-01-01T00:00:00Z","inner":{}}')
 
 
+def failed_ids(answer: Json) -> list[str]:
+    assert answer["changed"] == 0
+    return [failure["id"] for failure in answer["failures"]]
+
+
 @pytest.fixture
 def twins(make_cluster: Maker) -> Twins:
     return Twins(make_cluster(1).start().wait_leader())
@@ -70,7 +75,7 @@ def test_a_patch_meets_rules_that_span_fields(twins: Twins) -> None:
     rule = {"if": {"properties": {"n": {"const": 7}}}, "then": {"properties": {"m": {"maximum": 3}}}}
     twins.declare(FIELDS, "check", **rule)
     twins.load()
-    assert twins.patch({"n": 7})["changed"] == 2
+    assert failed_ids(twins.patch({"n": 7})) == ["c", "d"]
 
 
 @pytest.mark.parametrize("fills", [False, True])
@@ -81,7 +86,10 @@ def test_a_kept_document_is_still_refused(twins: Twins, fills: bool) -> None:
     tighter = FIELDS | {"m": INTEGER | {"maximum": 40}}
     twins.declare(tighter, "keep")
     twins.put("a", '{"n":1,"m":1}')
-    assert twins.declare(tighter | PAID)["violations"] == 1 if fills else twins.patch({"n": 7})["changed"] == 3
+    if fills:
+        assert twins.declare(tighter | PAID)["violations"] == 1
+    else:
+        assert failed_ids(twins.patch({"n": 7})) == ["d"]
 
 
 @pytest.mark.parametrize("keeps_reference", [False, True])
@@ -98,7 +106,7 @@ def test_a_null_of_a_reference_is_still_refused(twins: Twins, keeps_reference: b
     for table in () if keeps_reference else ("quick", "exact"):
         assert twins.node.request("DELETE", f"/v1/collections/{table}/references/owner").status < 300
 
-    assert twins.patch({"n": 7})["changed"] == 1
+    assert failed_ids(twins.patch({"n": 7})) == ["b"]
     assert twins.declare(fields | PAID)["violations"] == 1
 
 

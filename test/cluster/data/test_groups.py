@@ -175,6 +175,8 @@ def random_filters(rng):
         count = rng.choice((1, 2, 3, 4, 5, 12)) if operator in ("in", "notIn", "containsAny") else 1
         operands = [rng.choice(rng.choice([STRINGS, ["o", "OA", "東"], NUMBERS, WORDS])) for _ in range(count)]
         operands = [json.dumps(operand) if rng.random() < 0.1 else operand for operand in operands]
+        if operator in ("eq", "in"):  # null is no value there
+            operands = ['"null"' if operand == "null" else operand for operand in operands]
         if operator == "exists":
             operands = [rng.choice(["true", "false"])]
         parameters.append((f"{field}:{operator}{suffix}", ",".join(operands)))

@@ -113,7 +113,7 @@ def test_old_names_are_refused_with_the_new_one(users: Table) -> None:
                    users.send("PUT", "/indexes/mail"), users.commit("put", body={"m": ""})):
         assert answer.status // 100 == 4 and b"renamed to" in answer.body and b"email" in answer.body
     dry_run = users.command("patch", users.name, "--where", "id:eq=a", '{"mail":""}', "--dry-run", status=CONFLICT)
-    assert "renamed to email" in dry_run.stderr
+    assert 'renamed to "email"' in dry_run.stderr
     assert users.add_all([{"fax": "1"}])[0]["status"] == 422
     assert users.all() == AFTER
 

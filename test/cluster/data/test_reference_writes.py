@@ -260,7 +260,7 @@ def test_a_bulk_delete_counts_and_stops_at_a_refusal(db: Database) -> None:
     assert (problem["changed"], problem["id"], problem["problem"]["code"]) == (77, "177", "still_referenced")
     db.delete("pins/p")
     assert db.delete(path).json() == {"changed": 323, "cascaded": {"cards": 400 - 2 * 77}}
-    for wrong in (db.delete("lists?dry_run=true"), db.send("PATCH", path + "&dry_run=true", {})):
+    for wrong in (db.delete("lists?dry_run=true"), db.send("PATCH", path + "&atomic=false", {})):
         assert wrong.code == "invalid_parameter"
 
 

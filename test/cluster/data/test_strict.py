@@ -54,7 +54,7 @@ def leader(shared_trio):
     ("created:lt=<3/1/2026>", r'such as (".*")'),
     ("paid:ne=<yes>", r"Write (\w+) or false"),
     ("<line.skuu>:ne=oar", r'Did you mean "(.*)"'),
-    ("created:<lte>=2026-03-01", r"before it use (\w+)"),
+    ("created:<eq>=2026-02-01", r"within it, use (\w+)"),
     (f"day:ne=<{STORED}>", r'such as (".*")'),
     ("created:lt=<2026-03-01T12:00:00>", r'such as (".*")'),
     ("<lines.skuu>:ne=oar", r'"lines.skuu" is unknown. Did you mean "(.*)"'),
@@ -85,13 +85,14 @@ def test_a_time_with_an_offset_deletes_what_it_means(shared_trio, leader):
 
 def test_values_and_operators(leader):
     for query in (f"seen:contains={OFFSET}", f"lines.*.at:eq={OFFSET}", "created:prefix=2026-03-01T1", "day:gte=2026",
+                  "created:lte=2026-03-01", "day:lte=2026-12",
                   'filter={"seen":{"any":{"gte":"%s"}}}' % OFFSET, 'filter={"n":{"notIn":[6,"6"]}}', "id:ne=7",
                   'filter={"$or":[{"n":{"lt":6}},{"n":{"lt":"6"}}]}', "expand=tags.*:kept", "n:ne=null",
                   "lines.sku:eq=oar",
                   f"group=created&buckets=2026-02,2026-03-01T05 day,{STORED}",
                   f"group=created&buckets=2026-02,{OFFSET}"):
         assert send(leader, "GET", f"kept?{query}").header("X-Total-Count") == "1", query
-    for query in ('n:ne="5"', "n:eq=null", 'filter={"n":{"notIn":[6,"7"]}}', "n:prefix=5", "lines:notContains=oar",
+    for query in ('n:ne="5"', 'filter={"n":{"notIn":[6,"7"]}}', "n:prefix=5", "lines:notContains=oar",
                   'filter={"seen":{"any":{"gte":"soon"}}}', 'filter={"n":{"any":{"gt":1}}}', "sum=status",
                   "expand=tags:kept", "group=created&buckets=2026-02,2026-03-01 05:00", "group=n&buckets=a,b"):
         assert send(leader, "GET", f"kept?{query}").code == "invalid_field", query

@@ -135,7 +135,7 @@ def test_differences(user):
     )
     expected = {
         "": [1, 10, 2], "sort=id": [1, 2, 10], "misspelt:eq=1": [],
-        shown("note:eq=null"): [2], shown("note:isNull=true"): [10, 2], shown("note:ne=x"): [10, 2],
+        shown("note:isNull=true"): [10, 2], shown("note:ne=x"): [10, 2],
         "sort=note": [2, 1, 10], "sort=-note": [1, 2, 10],
         shown("code:eq=7"): [1, 2], 'filter={"code":7}': [1],
         "tags:eq=new": [], shown("tags:contains=new"): [1],
@@ -155,10 +155,11 @@ def test_differences(user):
     twice = json.dumps({"operations": [{"method": "patch", "path": "orders/1", "body": {}}] * 2})
     assert request(user.node.port, "POST", "/v1/transactions", twice).code == "duplicate_operation"
 
-    lines = "".join(json.dumps({"id": f"{number:04}", "n": 0}) + "\n" for number in range(3000)) + '{"id":"last"}\n'
-    user.run("coracle", "import", "-", "--collection=many", "--yes", text=lines)
+    lines = "".join(json.dumps({"id": f"{number:04}", "n": 2 * number}) + "\n" for number in range(3000))
+    user.run("coracle", "import", "-", "--collection=many", "--yes", text=lines + '{"id":"last","n":5999}\n')
     assert len(user.get("many")) == 100 and user.send("GET", "many?limit=1001").status == 400
-    halfway = user.send("PATCH", "many?id:exists=true&limit=all", [{"op": "increment", "path": "/n", "value": 1}])
+    assert user.send("PUT", "many/indexes/n?unique=true").status < 300
+    halfway = user.send("PATCH", "many?id:ne=last&limit=all", [{"op": "increment", "path": "/n", "value": 1}])
     assert halfway.code == "change_incomplete" and user.get("many/0000")["n"] == 1
 
 

@@ -258,18 +258,21 @@ def test_a_replay_has_the_counts_of_the_first_response_and_no_effect(node):
 
 
 def test_a_change_that_a_document_has_stopped_stays_stopped(node):
-    store(node, "invoices", ({"id": f"{n:03}", "fee": "none" if n == 400 else 0} for n in range(500)))
-    update = ("PATCH", collection_path("invoices", "id:exists=true&limit=all"), ADD_FEE, key("k"))
+    """No check foresees that the new fee of one invoice is taken."""
+    store(node, "invoices", ({"id": f"{n:03}", "fee": 10 * n} for n in range(500)))
+    assert node.put("taken", '{"fee":4005}', "invoices").status == 201
+    assert node.request("PUT", collection_path("invoices") + "/indexes/fee?unique=true").status < 300
+    update = ("PATCH", collection_path("invoices", "id:ne=taken&limit=all"), ADD_FEE, key("k"))
 
     def outcome(answer):
         return answer.status, answer.code, answer.json()["changed"], answer.json()["problem"]["code"]
 
     first = node.request(*update)
     assert outcome(first)[:2] == (409, "change_incomplete") and first.json()["id"] == "400"
-    assert node.put("400", '{"fee":0}', "invoices").status == 200
+    assert node.put("taken", '{"fee":0}', "invoices").status == 200
     replay = node.request(*update)
     assert (outcome(replay), replay.header("idempotency-replayed")) == (outcome(first), "true")
-    assert groups(node, "invoices", "fee") == {5: first.json()["changed"], 0: 500 - first.json()["changed"]}
+    assert set(groups(node, "invoices", "fee")) == {0} | {10 * n + 5 * (n < 400) for n in range(500)}
 
 
 def test_the_progress_of_changes_does_not_count_as_data(make_cluster):

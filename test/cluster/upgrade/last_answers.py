@@ -221,7 +221,7 @@ def forms_in(detail, condition, documents):
     forms = [(is_array and after("is an array, write")) or after("write") or after("add with $or:")]
     if after("also add") and any(value == "null" for each in documents for value in values_at(each, ["name"])):
         forms[0] += "&" + after("also add") if condition.field == "name" else ""
-    return forms + [after("For the text, write")] * ("For the text" in detail)
+    return forms + [after("double quotes, as in")] * ("For the text" in detail)
 
 
 def test_each_form_works_and_takes_no_more(nodes, measured):

@@ -66,6 +66,22 @@ static void add_failures(struct client *client) {
   bytes_close(&text);
 }
 
+/* Says how to follow the node's advice to add an unknown field. Only a table can fill its old documents. */
+static void add_schema_advice(struct client *client, const struct document_options *options) {
+  const char *collection = options->arguments.at[0];
+  struct bytes cause = {0};
+  bytes_append_string(&cause, client->error);
+  const bool is_table =
+      request_schema(client, collection, options->timeout_ms, "GET", "", NULL) == OUTCOME_DONE &&
+      client->reply.is_table;
+  client_fail(
+      client,
+      "%s For that, save the output of 'coracle schema %s' in a file, add the field to \"properties\", and "
+      "run 'coracle schema %s --set FILE%s'.",
+      bytes_text(&cause), collection, collection, is_table ? " --fill" : "");
+  bytes_close(&cause);
+}
+
 enum outcome try_patch(struct client *client, const struct document_options *options, const char *patch) {
   struct bytes path = {0}, headers = {0}, body = {0};
   bytes_printf(&path, "/v1/collections/%s?dry_run=true&limit=all", options->arguments.at[0]);
@@ -89,8 +105,13 @@ enum outcome try_patch(struct client *client, const struct document_options *opt
                                         .headers = bytes_text(&headers)};
   bool was_interrupted = false;
   enum outcome outcome = retry_long_request(client, call, options->timeout_ms, &was_interrupted);
-  if (outcome != OUTCOME_DONE) add_failures(client);
-  if (outcome != OUTCOME_DONE && is_conflict(&client->reply)) outcome = OUTCOME_CONFLICT;
+  if (outcome != OUTCOME_DONE) {
+    if (is_conflict(&client->reply)) outcome = OUTCOME_CONFLICT;
+    if (strstr(client->error, "add the field to the schema") != NULL)
+      add_schema_advice(client, options);
+    else
+      add_failures(client);
+  }
   bytes_close(&path);
   bytes_close(&headers);
   bytes_close(&body);

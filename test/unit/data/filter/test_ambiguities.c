@@ -272,7 +272,7 @@ TEST(ne_takes_no_list) {
   }
 }
 
-TEST(ne_with_null_is_only_for_reads) {
+TEST(some_nulls_are_only_for_reads) {
   static const struct {
     const char *filter, *document;
     int in_read;
@@ -281,6 +281,8 @@ TEST(ne_with_null_is_only_for_reads) {
       {"{'p':{'ne':null}}", "{'p':null}", FAILS},
       {"{'p':{'ne':null}}", "{'p':[1]}", HOLDS},
       {"p:ne=null", "{'p':'null'}", FAILS},
+      {"p:contains=null", "{'p':'annulled'}", HOLDS},
+      {"p:notContains=null", "{'p':[null]}", FAILS},
       {"p:notIn=a,null", "{}", FAILS},
       {"p:notIn=a,null", "{'p':5}", HOLDS},
       {"p:ne:or=null&q:eq:or=1", "{'q':2}", FAILS},

@@ -82,6 +82,15 @@ static void append_scalar(struct world *w, struct bytes *out) {
     (below(w, 2) == 0 ? append_number : append_string)(w, out);
 }
 
+/* Null is no value in a filter. */
+static void append_operand(struct world *w, struct bytes *out) {
+  const size_t start = out->n;
+  do {
+    out->n = start;
+    append_scalar(w, out);
+  } while (strcmp(bytes_text(out) + start, "null") == 0);
+}
+
 static void append_value(struct world *w, struct bytes *out) {
   static const char *const around[][2] = {{"[", "]"}, {"[{'a':", "},{'a':1}]"}, {"{'b':0, 'a' : ", " }"}};
   const size_t kind = below(w, 9);
@@ -133,10 +142,10 @@ static void append_filter(struct world *w, size_t depth, struct bytes *out) {
                    kind < 2    ? PICK(w, ordered)
                    : kind == 2 ? PICK(w, textual)
                                : PICK(w, scalar));
-    if (kind < 4) (kind == 0 ? append_number : kind < 3 ? append_string : append_scalar)(w, out);
+    if (kind < 4) (kind == 0 ? append_number : kind < 3 ? append_string : append_operand)(w, out);
     if (kind >= 4) bytes_append_string(out, kind == 4 ? PICK(w, whole) : "'in':[");
     for (size_t n = kind == 5 ? 1 + below(w, 16) : 0; n > 0; n--) {
-      append_scalar(w, out);
+      append_operand(w, out);
       bytes_append_string(out, n > 1 ? "," : "]");
     }
     bytes_append_string(out, "}");

@@ -392,7 +392,7 @@ TEST(filters_reach_into_arrays_and_fields) {
   open_with(&c, tickets);
   expect(&c, "fields=id&notes.*.by:eq=u2", "[{'id':'b'},{'id':'c'}]");
   expect(&c, "fields=id&notes.*.by:ne=u1", "[{'id':'c'},{'id':'d'},{'id':'e'}]");
-  expect(&c, "fields=id&team:eq:or=null&where=tags:containsAny:or=z,p", "[{'id':'a'},{'id':'d'}]");
+  expect(&c, "fields=id&group:eq:or=g&where=tags:containsAny:or=z,p", "[{'id':'a'},{'id':'d'}]");
   expect(&c, "fields=id&team:notIn=x,null&tags:notContains=Q", "[]");
   expect(&c, "fields=id&team:notIn=x&tags:notContains=Q", "[{'id':'d'},{'id':'e'}]");
   expect(&c, "fields=id&at:prefix=2026-12-01T&billed:prefix=F", "[]");

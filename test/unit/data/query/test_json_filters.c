@@ -54,10 +54,10 @@ static void open_with_items(struct client *c) {
 TEST(values_have_types) {
   static const char *const rows[][2] = {
       {"{'v':5}", "a"},
-      {" { '$or' : [ { 'v' : { 'in' : [ 5 , null ] } } , { 'v' : { 'eq' : [ ] } } ] } ", "ac"},
+      {" { '$or' : [ { 'v' : { 'in' : [ 5 , true ] } } , { 'v' : { 'eq' : [ ] } } ] } ", "a"},
       {"{'v':'5'}", "b"},
-      {"{'v':null}", "ce"},
-      {"{'v':{'eq':null}}", "c"},
+      {"{'v':'null'}", "d"},
+      {"{'v':{'isNull':true,'exists':true}}", "c"},
       {"{'v':{'in':[0,-5,50e-1,0.5,'nul',true]}}", "a"},
       {"{'v':{'isNull':true}}", "ce"},
       {"{'o':{'eq':{'y':{},'x':[1,'a']}}}", "e"},
@@ -129,6 +129,11 @@ TEST(a_pointer_names_a_field_that_is_called_not_and_or_or) {
 TEST(not_and_and_or_take_no_scalar_or_condition) {
   static const char *const rows[][2] = {{"{'$not':1}", "must be a JSON object"},
                                         {"{'$not':null}", "must be a JSON object"},
+                                        {"{'v':null}", "Is a variable unset?"},
+                                        {"{'v':{'in':[5,null]}}", "Take null out of the list"},
+                                        {"{'v':{'contains':null}}", "Is a variable unset?"},
+                                        {"{'$not':{'v':{'ne':null}}}", "Is a variable unset?"},
+                                        {"{'v':{'any':{'eq':null}}}", "Is a variable unset?"},
                                         {"{'$not':{'in':[1]}}", "array without an operator"},
                                         {"{'$and':'x'}", "$and\\\" takes an array of filters"},
                                         {"{'$and':{'in':['x']}}", "$and\\\" takes an array of filters"},
@@ -367,7 +372,7 @@ TEST(nested_filters_read_only_their_matches) {
       {"{'mail':{'inCaseless':['USER7@X','user7@x','user8@X','none']}}", "2", "mail"},
       {"{'team':1,'nick':{'eqCaseless':'nICK5'}}", "1", "team,nick"},
       {"{'n':{'isNull':true}}", "2", "n"},
-      {"{'$not':{'$or':[{'n':{'gte':5}},{'n':null}]}}", "3", "n"},
+      {"{'$not':{'$or':[{'n':{'gte':5}},{'n':{'isNull':true}}]}}", "3", "n"},
       {"{'$or':[{'id':'4'},{'mail':{'eqCaseless':'user5@x'}},{'$and':[{'n':{'gt':9}},{'n':{'lt':12}}]}]}",
        "4", "mail"},
       {"{'team':1,'$or':[{'age':7},{'age':{'gt':0},'$or':[{'n':4},{'n':10}]}]}", "12", "team,age"}};

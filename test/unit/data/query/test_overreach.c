@@ -161,7 +161,7 @@ TEST(an_array_or_object_in_place_of_an_id_is_refused) {
   client_close(&c);
 }
 
-TEST(a_claim_skips_accidental_matches_until_no_other_is_left) {
+TEST(a_claim_is_refused_once_its_first_match_is_accidental) {
   static const char *const filters[] = {"type:ne=ping", "price:lt=5", "tags:contains=%22%22"};
   static const char *const orders[] = {"", "&sort=due"};
   static const char *const methods[] = {"DELETE", "PATCH"};
@@ -172,11 +172,11 @@ TEST(a_claim_skips_accidental_matches_until_no_other_is_left) {
     client_open(&c, LEADER, API_REDIRECT);
     for (int i = 10; i < 50; i++)
       bytes_printf(&lines, "{\"id\":\"j%d\",\"due\":%d,%s}\n", i, i,
-                   i % 20 == 0 ? "\"type\":\"paid\",\"price\":3,\"tags\":[\"\"]"
-                               : "\"type\":[\"ping\"],\"price\":\"19.90\",\"tags\":\"t\"");
+                   i % 30 < 12 && i % 30 >= 10 ? "\"type\":\"paid\",\"price\":3,\"tags\":[\"\"]"
+                                               : "\"type\":[\"ping\"],\"price\":\"19.90\",\"tags\":\"t\"");
     ask(&c, "POST", ITEMS, "Content-Type: application/x-ndjson\r\n", bytes_text(&lines));
     bytes_printf(&target, ITEMS "?limit=1&done:exists=false&%s%s", *filter, *order);
-    static const char *const ids[] = {"\"id\":\"j20\"", "\"id\":\"j40\"", "\"id\":\"j10\""};
+    static const char *const ids[] = {"\"id\":\"j10\"", "\"id\":\"j11\"", "\"id\":\"j12\""};
     EACH(id, ids) {
       ask(&c, *method, bytes_text(&target), patch != NULL ? JSON : NULL, patch);
       if (c.status != (id < ids + 2 ? 200 : 400) || strstr(c.body, *id) == NULL)

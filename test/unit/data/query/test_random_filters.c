@@ -137,11 +137,6 @@ static bool condition_holds(json_t *document, const char *path, const char *op, 
                                                  : op;
   const bool is_negated = positive != op || (is(op, "exists") && json_is_false(operand)) ||
                           (is(op, "isNull") && json_is_true(operand));
-  if (is(op, "ne") || is(op, "notIn")) {
-    /* With a null, ne and notIn skip a missing field. */
-    const bool has_null = value_meets(json_null(), positive, operand);
-    if (has_null && !some_value_meets(document, path, "exists", NULL)) return false;
-  }
   if (is(path, "id") && (is(positive, "eq") || is(positive, "in")) &&
       json_is_integer(json_object_get(document, "id"))) {
     json_t *text = json_sprintf("%d", (int)json_integer_value(json_object_get(document, "id")));
@@ -239,7 +234,8 @@ static json_t *random_operand(struct world *w, const char *field, const char *op
   if (needs_string) return random_string(w);
   if (op[0] == 'l' || op[0] == 'g')
     return one_in(w, 2) ? random_string(w) : json_integer((json_int_t)below(w, 3));
-  return is(op, "eq") || is(op, "ne") ? random_value(w, 2) : random_scalar(w);
+  json_t *operand = is(op, "eq") || is(op, "ne") ? random_value(w, 2) : random_scalar(w);
+  return json_is_null(operand) ? json_string("null") : operand; /* null is no value in a filter */
 }
 
 static json_t *random_filter(struct world *w, size_t depth, bool is_element);

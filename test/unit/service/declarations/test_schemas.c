@@ -200,14 +200,13 @@ TEST(a_document_that_needs_several_slices_gets_the_usual_responses) {
   client_close(&c);
 }
 
-TEST(an_import_stores_the_other_lines_and_a_change_by_filter_stops) {
+TEST(an_import_stores_the_other_lines_and_a_bulk_update_none) {
   struct client c;
   open_items(&c);
   ask(&c, "POST", ITEMS, NDJSON, "{\"id\":\"b\"}\n{\"id\":\"c\",\"n\":3}\n");
   expect(&c, "PUT", SCHEMA "?existing=keep", NUMBERS, 201);
-  expect(&c, "PATCH", ITEMS "?id:in=a,b,c&limit=all", "{\"m\":1}", 409);
-  assert_has(&c, "\"code\":\"change_incomplete\"");
-  assert_has(&c, "\"path\":\"/n\",\"rule\":\"required\"},\"id\":\"b\",\"changed\":1}");
+  expect(&c, "PATCH", ITEMS "?id:in=a,b,c&limit=all", "{\"m\":1}", 422);
+  assert_has(&c, "\"path\":\"/n\",\"rule\":\"required\",\"id\":\"b\",\"changed\":0,\"failed\":1");
   expect(&c, "DELETE", ITEMS "/b", NULL, 204);
 
   ask(&c, "POST", ITEMS "?summary=true", NDJSON "Prefer: return=minimal\r\n",

@@ -233,7 +233,7 @@ static const struct slice_request changes_by_filter[] = {
     {200, "PATCH", ITEMS "?n:gte=0&limit=9&fields=title,body&with=revision,expires_in&wait_ms=5", JSON,
      "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1}]"},
     {200, "PATCH", ITEMS "?n:gt=6&limit=all", JSON MINIMAL, "{\"late\":\"$JSON\"}"},
-    {409, "PATCH", ITEMS "?n:gt=0&sort=n&limit=all", JSON,
+    {422, "PATCH", ITEMS "?n:gt=0&sort=n&limit=all", JSON,
      "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1,\"max\":8}]"},
     {200, "DELETE", ITEMS "?filter=body&limit=2", JSON, "{$SPACE\"filter\":{\"title\":\"none\"}}"},
     {200, "PATCH", ITEMS "?filter=body&sort=title&collation=caseless&limit=2", JSON,
@@ -381,7 +381,7 @@ static const struct slice_request schemas[] = {
      "{\"operations\":[{\"method\":\"put\",\"path\":\"items/y\",\"body\":{" LARGE "}},"
      "{\"method\":\"patch\",\"path\":\"items/4\",\"body\":" TOO_HIGH "}]}"},
     {422, "PATCH", ITEMS "?n:eq=5&limit=1", JSON KEY("b"), TOO_HIGH},
-    {409, "PATCH", ITEMS "?n:in=6,7,9&limit=all", JSON, "{" LARGE "}"},
+    {422, "PATCH", ITEMS "?n:in=6,7,9&limit=all", JSON, "{" LARGE "}"},
     {200, "POST", ITEMS "?existing=merge", NDJSON,
      "{\"id\":\"2\"," LARGE "}\n{\"id\":\"9\"}\n{\"id\":\"z\"}\n"},
     {200, "POST", ITEMS "?existing=replace", NDJSON, "{\"id\":\"v\",\"n\":9," LARGE "}\n" LINES},

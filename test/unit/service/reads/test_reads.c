@@ -133,7 +133,7 @@ TEST(expand_finds_the_parent_that_a_join_finds) {
     assert_result(&c, "{'path':'orders/9','fields':'id','expand':'one:products,all.*:products'}", "expanded",
                   text);
     snprintf(text, sizeof text, "{'it':%s}", rows[i][1]);
-    assert_result(&c, "{'path':'orders/9','fields':'id','join':{'it':{'one':'products','by':'one'}}}",
+    assert_result(&c, "{'path':'orders/9','fields':'id,it','join':{'it':{'one':'products','by':'one'}}}",
                   "document", text);
   }
   client_close(&c);

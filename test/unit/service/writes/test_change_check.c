@@ -75,7 +75,7 @@ TEST(each_way_to_ask_gives_the_same_verdict) {
       {"{'status':{'neField':'stauts'},'team':1}", 9, NULL, "Did you mean status instead of stauts?"},
       {"{'colour':{'neField':'status'},'team':1}", 9, NULL, "the field colour, which no"},
       {"{'status':{'neField':'colour'},'team':1}", 2, NULL, "the field colour, which no"},
-      {"{'$not':{'team':{'ltField':'colour'}},'team':1}", 9, NULL, "spares no document"},
+      {"{'$not':{'team':{'ltField':'colour'}},'team':1}", 9, NULL, "first store that field"},
       {"{'$not':{'lines':{'any':{'sku':{'eqField':'old'}}}},'team':1}", 9, NULL, "the field lines.*.old"},
       {"{'team':{'ltField':'colour'}}", 9, NULL, NULL},
       {"{'team':{'neField':'rare'},'id':'a'}", 9, NULL, "rare is missing"},
@@ -207,7 +207,7 @@ TEST(a_patch_that_fails_on_late_matches_changes_nothing) {
     open_with_products(&c, 600, "null");
     const uint64_t before = replica_applied(c.replica);
     change(&c, "{'id':{'exists':true}}", options[i], RAISE);
-    assert_int_equal(c.status, 409);
+    assert_int_equal(c.status, 422);
     assert_says(&c, options[i], "fails for 15 of 900 matches");
     assert_says(&c, options[i], "\"id\":\"0600\",\"changed\":0,\"failed\":15");
     assert_says(&c, options[i], "\"id\":\"0780\"}]");

@@ -230,14 +230,28 @@ TEST(a_change_begins_with_a_linearizable_read) {
   }
 }
 
+/* The check of a bulk update has taken its view by then, and so misses this document. */
+static void spoil_last_job(struct client *c) {
+  const struct command spoil = {.type = COMMAND_PUT,
+                                .collection = slice_of("items"),
+                                .id = slice_of("last"),
+                                .body = slice_of("{\"id\":\"last\",\"state\":\"ready\",\"due\":\"soon\"}")};
+  if (c->slices == 2) fake_replica_write(c->replica, &spoil);
+}
+
 TEST(a_failure_names_the_document_and_the_count) {
   struct client c;
   open_with_jobs(&c, 300);
   put(&c, "last", "{\"id\":\"last\",\"state\":\"ready\",\"due\":\"soon\"}");
-  expect(&c, "PATCH", READY "&id:gt=j9&limit=all", JSON, COUNT, 422, "\"id\":\"last\",\"changed\":0}");
+  expect(&c, "PATCH", READY "&limit=all", JSON, COUNT, 422, "\"id\":\"last\",\"changed\":0,\"failed\":1");
   expect(&c, "PATCH", READY "&id=last&limit=1", JSON, COUNT, 422, "\"id\":\"last\",\"changed\":0}");
   assert_true(c.was_read);
+
+  put(&c, "last", "{\"id\":\"last\",\"state\":\"ready\",\"due\":0}");
+  c.between = spoil_last_job;
+  c.budget = 2000;
   expect(&c, "PATCH", READY "&limit=all", JSON, COUNT, 409, "\"id\":\"last\",\"changed\":256}");
+  c.between = NULL;
   assert_problem(&c, 409, "change_incomplete");
   assert_non_null(strstr(c.body, "patch_not_applicable"));
   assert_count(&c, ITEMS "?due:gt=1000&id:ne=last", "256");

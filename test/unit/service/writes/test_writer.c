@@ -75,6 +75,17 @@ static size_t count_in_body(const struct client *c, const char *part) {
   return n;
 }
 
+static const char *late_body;
+
+/* The check of a bulk update has taken its view by then, and so misses this document. */
+static void write_late(struct client *c) {
+  const struct command put = {.type = COMMAND_PUT,
+                              .collection = slice_of("items"),
+                              .id = slice_of("0100"),
+                              .body = slice_of(late_body)};
+  if (c->slices == 2) fake_replica_write(c->replica, &put);
+}
+
 /* A node with little memory proposes one entry at a time, and so is the model. */
 TEST(several_entries_give_the_results_of_single_ones) {
   static const struct {
@@ -85,6 +96,7 @@ TEST(several_entries_give_the_results_of_single_ones) {
     uint64_t data_bytes_max;
     const char *put, *put_body; /* a request beforehand */
     const char *unique;         /* a field */
+    const char *late_body;      /* see write_late() */
   } cases[] = {
       {"POST", ITEMS, NDJSON, .expected = ":409", .entries = 8, .first = 500, .ids = 170},
       {"POST", ITEMS "?existing=replace", NDJSON, .expected = ":200", .entries = 8, .first = 590, .ids = 50},
@@ -101,10 +113,11 @@ TEST(several_entries_give_the_results_of_single_ones) {
       {"DELETE", ALL, .expected = "\"changed\":600", .entries = 8, .unique = "a"},
       {"DELETE", ITEMS "?a:gte=0&sort=-a&limit=300", .expected = "\"changed\":300", .entries = 8},
       {"PATCH", ALL, JSON_PATCH, INCREMENT, .expected = "\"changed\":600", .entries = 8},
-      {"PATCH", ALL, JSON_PATCH, INCREMENT, .expected = "\"changed\":96", .entries = 3, .put = ITEMS "/0100",
-       .put_body = "{\"a\":\"text\"}"},
-      {"PATCH", ALL, JSON_PATCH, INCREMENT, .expected = "\"changed\":101", .entries = 4,
-       .put = ITEMS "/schema/current", .put_body = "{\"properties\":{\"a\":{\"maximum\":1100}}}"},
+      {"PATCH", ALL, JSON_PATCH, INCREMENT, .expected = "\"changed\":96", .entries = 3,
+       .late_body = "{\"id\":\"0100\",\"a\":\"text\"}"},
+      {"PATCH", ALL, JSON_PATCH, INCREMENT, .expected = "\"changed\":100", .entries = 4,
+       .put = ITEMS "/schema/current", .put_body = "{\"properties\":{\"a\":{\"maximum\":5000}}}",
+       .late_body = "{\"id\":\"0100\",\"a\":5000}"},
       {"PATCH", ALL, JSON, "{\"c\":\"a text that takes some space\"}", .expected = "store_full", .entries = 3,
        .data_bytes_max = 22000},
       {"PATCH", ALL, JSON, "{\"c\":1}", .expected = "\"changed\":1}", .entries = 1, .unique = "c"},
@@ -116,6 +129,9 @@ TEST(several_entries_give_the_results_of_single_ones) {
       ask(c, "PATCH", ITEMS "/0599", JSON, "{\"b\":100}");
       if (cases[i].put != NULL) ask(c, "PUT", cases[i].put, JSON, cases[i].put_body);
       if (cases[i].unique != NULL) make_unique(c, cases[i].unique);
+      late_body = cases[i].late_body;
+      if (late_body != NULL) c->between = write_late;
+      if (late_body != NULL) c->budget = 2000;
       c->view.unique_limited_by = "a";
       c->view.unique_free_bytes = c == model ? 1024 * 1024 : UINT32_MAX;
       begin(c, cases[i].method, cases[i].target, cases[i].headers,
