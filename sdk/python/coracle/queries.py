@@ -302,7 +302,8 @@ def _count_query(
     db: _Cluster, collection: object, filter: object, q: object, search: object, join: object, compute: object
 ) -> _Query:
     added = _added_fields(db, collection, join, compute)
-    return _matches(db, collection, filter, q, search, added, fields="id")._replace(limit=0)
+    # The request returns one document. Beside `fields`, a node would refuse its joins of whole documents.
+    return _matches(db, collection, filter, q, search, added, fields=None if added else "id")._replace(limit=0)
 
 
 def _path_of_group_column(name: str) -> _Steps:

@@ -163,7 +163,7 @@ for line in sys.stdin:
         items = db["items"]
         calls = dict(list=lambda: list(items.list(filter)), delete=lambda: items.delete_all(filter),
                      patch=lambda: items.patch_all(filter, {"taken": True}),
-                     count=lambda: items.count(filter, join={"parent": {"one": "items", "by": "n"}}))
+                     count=lambda: items.count(filter, join={"p": {"one": "items", "by": "n", "fields": "id"}}))
         try:
             print(json.dumps(calls[call](), default=float), flush=True)
         except (CoracleError, TypeError, ValueError):

@@ -27,10 +27,13 @@ const START_AGAIN = 'Close this dialog, and check the list before you change the
 const named = (ids) =>
   ids.slice(0, NAMED_MAX).join(', ') + (ids.length > NAMED_MAX ? ` and ${written(ids.length - NAMED_MAX)} more` : '');
 
-/** Says for which documents the patch would fail, and why. @param {Problem} problem of the node's check */
-function describeFailures({ body: { failed, failures } }) {
+/** If the error is that of the node's trial, this says for which documents the patch fails, and why.
+ * @param {unknown} error */
+function throwFailures(error) {
+  if (!(error instanceof Problem) || !error.body.failures) return;
+  const { failed, failures } = error.body;
   const reasons = failures.map((/** @type {any} */ { id, detail }) => `The document ${id}: ${detail}`);
-  return `Nothing was changed, because the change does not fit ${documents(failed)}. ${reasons.join(' ')}`;
+  throw new Error(`Nothing was changed, because the change does not fit ${documents(failed)}. ${reasons.join(' ')}`);
 }
 
 export class ChangeDialog {
@@ -277,7 +280,7 @@ export class ChangeDialog {
     const problem = error instanceof Problem ? error : new Problem(0, '');
     const { changed = 0, id, problem: cause } = problem.body;
     const isUnknown = mayHaveHappened(problem);
-    if (problem.body.failures && job.changed === 0) throw new Error(describeFailures(problem));
+    if (job.changed === 0) throwFailures(problem);
     const reason = (id === undefined ? '' : `The document ${id}: `) + (cause?.detail ?? messageOf(problem));
     job.changed += changed;
     // A delete in parts may have deleted only children so far.
@@ -333,7 +336,7 @@ export class ChangeDialog {
     ];
     this.outcome = sentences.filter(Boolean).join(' ');
     if (job.isDone && !error) return this.window.close();
-    if (error instanceof Problem && error.body.failures) throw new Error(describeFailures(error));
+    throwFailures(error);
     const hint = this.target.rows ? '' : 'Only this dialog can continue without changing a document twice.';
     const hasLostField = LOST_FIELD.some((code) => hasCode(error, code));
     const news = `${error ? messageOf(error) : 'Stopped.'} ${this.outcome} ${hasLostField ? START_AGAIN : hint}`;
