@@ -377,6 +377,7 @@ test('the leader is killed in the middle of an increment by filter', OPTIONS, as
   let sent = 0;
   await page.route('**/v1/transactions', async (route) => {
     if (++sent === 1) await send('PATCH', 'once/1', { status: 'open', other: true }); // after it was listed
+    if (sent === 1) await send('PATCH', 'once/998', { n: 'text' }); // after the dry run
     if (sent !== 4) return route.continue();
     await route.fetch(); // it takes effect, but its response is lost
     await restartLeader();
@@ -386,6 +387,10 @@ test('the leader is killed in the middle of an increment by filter', OPTIONS, as
   await label(page, 'Action').selectOption('Add to a number');
   await label(dialog(page), 'Field').fill('n');
   await label(dialog(page), 'Value').fill('1');
+  await press(page, 'Change 1,200 documents');
+  await see(page, 'Nothing was changed, because the change does not fit 1 document. The document 998:');
+  assert.equal(sent, 0);
+  await send('PATCH', 'once/998', { n: 0 });
   await press(page, 'Change 1,200 documents');
   await see(page, 'The document 998 cannot be changed.');
   await press(page, 'Continue');

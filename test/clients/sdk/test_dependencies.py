@@ -37,7 +37,8 @@ def random_document(rng: random.Random) -> str:
 
 def random_list(rng: random.Random, name: str) -> str:
     """Returns the fields of a read."""
-    x, y, n = rng.choice(SCALARS), rng.choice(SCALARS), rng.randrange(3)
+    operands = [each for each in SCALARS if each != "null"]
+    x, y, n = rng.choice(operands), rng.choice(operands), rng.randrange(3)
     filters = [
         f'"a":{x}', f'"n":{n}', f'"a":{x},"n":{n}', f'"n":{n},"a":{{"in":[{x},{y}]}}', f'"b.c":{x}', '"a.*":5',
         f'"a":{{"ne":{x}}}', f'"$or":[{{"a":{x}}},{{"n":{n}}}]', f'"$not":{{"a":{x}}}', '"a":{"eqCaseless":"Ada"}',

@@ -22,6 +22,8 @@ const OPERATORS = [
   ['inCaseless', 'is, ignoring case, any of', 'string'],
   ['lt', 'is before', 'date'],
   ['gte', 'is from', 'date'],
+  ['lte', 'is up to', 'date'],
+  ['gt', 'is after', 'date'],
   ['lt', 'is less than', 'number string'],
   ['lte', 'is at most', 'number string'],
   ['gt', 'is more than', 'number string'],
