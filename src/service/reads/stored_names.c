@@ -1,5 +1,7 @@
 #include "reads/stored_names.h"
 
+#include <ctype.h>
+
 #include "json/text.h"
 
 enum {
@@ -22,7 +24,7 @@ static bool differ_only_in_style(struct slice a, struct slice b) {
     a = skip_separators(a);
     b = skip_separators(b);
     if (a.n == 0 || b.n == 0) return a.n == b.n;
-    if (!slice_equal_caseless((struct slice){a.at, 1}, (struct slice){b.at, 1})) return false;
+    if (tolower((unsigned char)a.at[0]) != tolower((unsigned char)b.at[0])) return false;
     a = (struct slice){a.at + 1, a.n - 1};
     b = (struct slice){b.at + 1, b.n - 1};
   }
@@ -32,7 +34,7 @@ static bool differ_only_in_style(struct slice a, struct slice b) {
 static bool is_one_slip_away(struct slice a, struct slice b) {
   enum { LETTERS_MIN = 3 }; /* shorter names are all alike */
   if (differ_only_in_style(a, b)) return true;
-  if (a.n < LETTERS_MIN || b.n < LETTERS_MIN) return false;
+  if (a.n < LETTERS_MIN || b.n < LETTERS_MIN || a.n > b.n + 1 || b.n > a.n + 1) return false;
   while (a.n > 0 && b.n > 0 && a.at[0] == b.at[0]) {
     a = (struct slice){a.at + 1, a.n - 1};
     b = (struct slice){b.at + 1, b.n - 1};
@@ -42,6 +44,10 @@ static bool is_one_slip_away(struct slice a, struct slice b) {
     b.n--;
   }
   return (a.n <= 1 && b.n <= 1) || (a.n == 2 && b.n == 2 && a.at[0] == b.at[1] && a.at[1] == b.at[0]);
+}
+
+static bool is_similar(struct slice name, const struct json_step *wanted) {
+  return is_one_slip_away(name, wanted->name) && json_step_is_name(wanted);
 }
 
 /* ---- Searching a document ---- */
@@ -60,10 +66,13 @@ static void list_name(struct stored_names *s, size_t step, struct slice name) {
   bytes_append(&s->listed, "", 1);
 }
 
+static bool may_be_shown(struct slice name) {
+  return name.n <= STORED_NAME_BYTES_MAX && memchr(name.at, '\0', name.n) == NULL;
+}
+
 static void note_name(struct stored_names *s, size_t step, struct slice name) {
-  const struct json_step *wanted = &s->path.steps[step];
-  if (name.n > STORED_NAME_BYTES_MAX || memchr(name.at, '\0', name.n) != NULL) return;
-  if (s->similar[0] == '\0' && json_step_is_name(wanted) && is_one_slip_away(name, wanted->name)) {
+  if (!may_be_shown(name)) return;
+  if (s->similar[0] == '\0' && is_similar(name, &s->path.steps[step])) {
     s->similar_step = step;
     memcpy(s->similar, name.at, name.n);
   }
@@ -98,11 +107,15 @@ static bool has_path(struct stored_names *s, struct slice value, size_t step, st
     return false;
   }
 
-  while (json_next_member(&cursor, &name, &item))
-    if (slice_equal(text_of_name(name, decoded), wanted->name))
-      return has_path(s, item, step + 1, decoded, budget);
+  bool has_similar = false;
+  while (json_next_member(&cursor, &name, &item)) {
+    const struct slice text = text_of_name(name, decoded);
+    if (slice_equal(text, wanted->name)) return has_path(s, item, step + 1, decoded, budget);
+    has_similar = has_similar || is_similar(text, wanted);
+  }
 
-  /* Names count only in an object that lacks the wanted one. */
+  /* Names count only in an object that lacks the wanted one. Most need no second look. */
+  if (!has_similar && !s->lists_names) return false;
   for (cursor = json_open(value); json_next_member(&cursor, &name, &item);)
     note_name(s, step, text_of_name(name, decoded));
   return false;
@@ -112,7 +125,7 @@ bool stored_names_search(struct stored_names *s, struct slice document, size_t *
   struct bytes decoded = {0};
   budget_spend(budget, DOCUMENT_UNITS);
   const bool is_found = has_path(s, document, 0, &decoded, budget);
-  bytes_close(&decoded);
+  if (decoded.data != NULL) bytes_close(&decoded);
   return is_found;
 }
 
