@@ -309,18 +309,20 @@ void bound_divide_texts(const struct condition *c, uint32_t forms, struct text_d
   const struct text_range all = is_by_value ? NUMBER_TEXTS : ALL_TEXTS;
 
   const bool may_have_unknown_times = has_others || (forms >> FORM_UNZONED & 1) != 0;
-  if (may_have_unknown_times && (c->ambiguities & AMBIGUITY_TIME_FORM) != 0) {
+  const bool is_by_instant = bound->rule == BOUND_INSTANT && (forms & FORMS_ZONED) != 0;
+  const bool is_by_period = bound->covers_period && has_dates;
+  const bool may_lack_zone = has_dates && (c->ambiguities & AMBIGUITY_ZONE) != 0;
+  if ((may_have_unknown_times && (c->ambiguities & AMBIGUITY_TIME_FORM) != 0) ||
+      (may_lack_zone && !is_by_instant && !is_by_period)) {
     divide_around_days(c, d);
-  } else if (bound->rule == BOUND_INSTANT && (forms & FORMS_ZONED) != 0) {
+  } else if (is_by_instant) {
     divide_instants(c, forms, d);
-  } else if (bound->covers_period && has_dates) {
+  } else if (is_by_period) {
     /* Only dates are within the period. A text such as 2026-03-01-b merely begins like it. */
     if (has_others || (c->ambiguities & AMBIGUITY_PERIOD) != 0)
       divide_around(c, all, text, text, d);
     else
       divide_at(c, all, (struct text_cut){text, CUT_AFTER_PREFIX}, d);
-  } else if (has_dates && (c->ambiguities & AMBIGUITY_ZONE) != 0) {
-    divide_around_days(c, d);
   } else {
     divide_at(c, all, cut_of_operator(c->op, text), d);
   }
