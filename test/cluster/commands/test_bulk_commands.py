@@ -245,9 +245,9 @@ def test_an_unknown_field_is_refused_before_the_question(node: Node, kind: str) 
     set_schema(node, {"properties": fields | {"labels": {"additionalProperties": {"type": "number"}}}}, kind)
     fill(node, 3, home={"city": "Hull"}, stops=[], labels={})
     for patch, reason in (
-        ({"hmoe": {}}, "did you mean home?"),
+        ({"hmoe": {}}, 'Did you mean "home"?'),
         ({"home": {"town": "Rye"}}, "home.town"),
-        ([{"op": "copy", "from": "/n", "path": "/count"}], "field count"),
+        ([{"op": "copy", "from": "/n", "path": "/count"}], 'field "count"'),
         ([{"op": "add", "path": "/stops/-", "value": {"town": "Rye"}}], "town"),
     ):
         words = ("patch", "items", *ALL, json.dumps(patch))
@@ -255,7 +255,9 @@ def test_an_unknown_field_is_refused_before_the_question(node: Node, kind: str) 
         assert script(node, *words, status=CONFLICT)["changed"] == 0
         terminal = Terminal(node.folder, *words, "--node", node.address)
         assert terminal.end(b"")[0] == CONFLICT and QUESTION not in terminal.text
-    assert "hmoe" in command(node, "patch", "items", *ALL, '{"hmoe":null}', "--dry-run", status=CONFLICT).stderr
+    removal = ("patch", "items", *ALL, '{"hmoe":null}')
+    assert "hmoe" in command(node, *removal, "--dry-run", status=USAGE).stderr
+    assert script(node, *removal, status=USAGE)["changed"] == 0
     for valid in (
         {"home": {"city": "Rye"}, "labels": {"any": 1}},
         [{"op": "add", "path": "/stops/-", "value": {"city": "Rye"}}],
@@ -329,15 +331,14 @@ def test_transactions_shrink_to_fit(make_cluster: MakeCluster, limit: str, count
     command(node, "patch", "items", *ALL, "--dry-run", input=too_large, status=FAILED)
 
 
-def test_a_table_stops_the_patch_at_a_document(node: Node) -> None:
+def test_a_table_refuses_a_patch_that_fails_for_its_last_match(node: Node) -> None:
     fields = {"n": {"type": "number", "maximum": MANY - 1}, "state": {"enum": ["open", "paid"], "default": "open"}}
     set_schema(node, {"properties": fields}, "--table")
     before = fill(node, MANY)
     for text in ("staet:ne=open", "state:ne=opne"):
         command(node, "delete", "items", "--where", text, "--yes", status=USAGE)
     done = command(node, *CHANGES["patch"], "--yes", "--output=text", status=CONFLICT)
-    assert "Patched 2,000 of 2,500" in done.stdout and '"d2499"' in done.stderr
-    paste_undo(node, done.stdout)
+    assert "fails for 1 of 2,500 matches" in done.stderr and '"d2499"' in done.stderr and stored(node) == before
     paste_undo(node, script(node, "drop", "items")["undo"])
     assert stored(node) == before
 

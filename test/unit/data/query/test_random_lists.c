@@ -102,6 +102,7 @@ static const char *const numbers[] = {
     "9",  "1e1",  "1.2",  "12e-1", "-1.25",   "1e-400",   "9007199254740993",
     "77", "1e22", "-1e3", "0.001", "1e99999", "-2e99999", "9007199254740992"};
 static const char *const literals[] = {"true", "false", "null"};
+static const char *const booleans[] = {"true", "false"}; /* a filter finds null only with isNull */
 
 static size_t pick_varied(struct world *w, size_t n) {
   return below(w, w->variety < n && !one_in(w, 20) ? w->variety : n);
@@ -122,13 +123,14 @@ static void add_string(struct world *w, struct bytes *out, bool is_in_document) 
   }
 }
 
-static void add_scalar(struct world *w, struct bytes *out) {
+static void add_scalar(struct world *w, struct bytes *out, bool is_in_document) {
   if (one_in(w, 2)) {
     bytes_append_string(out, "\"");
     add_string(w, out, true);
     bytes_append_string(out, "\"");
   } else {
-    bytes_append_string(out, one_in(w, 4) ? PICK(w, literals) : pick_number(w));
+    const char *literal = is_in_document ? PICK(w, literals) : PICK(w, booleans);
+    bytes_append_string(out, one_in(w, 4) ? literal : pick_number(w));
   }
 }
 
@@ -145,14 +147,14 @@ static void add_value(struct world *w, struct bytes *out, size_t one_array_in) {
       if (one_in(w, 20))
         bytes_append_string(out, PICK(w, containers));
       else
-        add_scalar(w, out);
+        add_scalar(w, out, true);
       if (n > 1) bytes_append_string(out, ",");
     }
     bytes_append_string(out, "]");
   } else if (one_in(w, 30)) {
     bytes_append_string(out, one_in(w, 2) ? "{}" : "{\"*\":1}");
   } else {
-    add_scalar(w, out);
+    add_scalar(w, out, true);
   }
 }
 
@@ -285,7 +287,7 @@ static void add_operand(struct world *w, struct bytes *out, const char *field) {
   else if (strcmp(field, "n") == 0 && !one_in(w, 8))
     bytes_printf(&text, "%zu", below(w, w->ids_n));
   else if (strcmp(field, "old") == 0 || one_in(w, 8))
-    bytes_append_string(&text, PICK(w, literals));
+    bytes_append_string(&text, PICK(w, booleans));
   else if (one_in(w, 2))
     bytes_append_string(&text, pick_number(w));
   else
@@ -303,7 +305,7 @@ static void add_filter_with(struct world *w, struct bytes *target, const char *f
   static const char *const operators[] = {
       "eq",     "eq",         "eq",       "in",     "in",         "ne",          "notIn",
       "lt",     "lte",        "gt",       "gte",    "contains",   "containsAny", "notContains",
-      "prefix", "startsWith", "endsWith", "exists", "eqCaseless", "inCaseless"};
+      "prefix", "startsWith", "endsWith", "exists", "eqCaseless", "inCaseless",  "isNull"};
   static const char *const for_arrays[] = {"contains", "containsAny"};
   static const char *const comparisons[] = {"eqField", "neField", "ltField", "gteField"};
   static const char *const others[] = {"a", "b", "id", "tags"};
@@ -318,7 +320,7 @@ static void add_filter_with(struct world *w, struct bytes *target, const char *f
     return;
   }
   bytes_printf(target, "&%s:%s%s=", field, op, suffix);
-  if (strcmp(op, "exists") == 0)
+  if (strcmp(op, "exists") == 0 || strcmp(op, "isNull") == 0)
     bytes_append_string(&value, one_in(w, 2) ? "true" : "false");
   else
     add_operand(w, &value, field);
@@ -361,7 +363,7 @@ static void add_element_filter(struct world *w, struct bytes *out, const char *i
   if (inner != NULL) bytes_printf(out, "{\"%s\":", inner);
   const bool is_equality = one_in(w, 3) && out->n < 500;
   bytes_printf(out, "{%s", is_equality ? "\"eq\":" : PICK(w, tests));
-  if (is_equality) add_scalar(w, out);
+  if (is_equality) add_scalar(w, out, false);
   bytes_append_string(out, inner != NULL ? "}}" : "}");
 }
 
@@ -674,10 +676,11 @@ static void compare_aimed_lists(struct world *w) {
 
 /* Appends a condition that many documents meet, or any other. */
 static void add_wide_filter(struct world *w, struct bytes *target, const char *field, const char *suffix) {
-  static const char *const tests[][2] = {{"ne", "1"},        {"gte", "0"},
-                                         {"lt", "p"},        {"gt", "lll"},
-                                         {"exists", "true"}, {"notIn", "0,1,2,9,10,77,1e22,oar,true,1e99999"},
-                                         {"prefix", "l"},    {"in", "0,1,2,-1,1.2,1e-400,oar,Oar,null,true"}};
+  static const char *const tests[][2] = {
+      {"ne", "1"},        {"gte", "0"},
+      {"lt", "p"},        {"gt", "lll"},
+      {"exists", "true"}, {"notIn", "0,1,2,9,10,77,1e22,oar,true,1e99999"},
+      {"prefix", "l"},    {"in", "0,1,2,-1,1.2,1e-400,oar,Oar,false,true"}};
   const char *const *test = PICK(w, tests);
   if (one_in(w, 3))
     add_filter_with(w, target, field, suffix);
