@@ -77,6 +77,8 @@ bool order_key_has_ids(const struct query *q, size_t key) {
   return path_names_id(&q->paths.paths[path]);
 }
 
+/* Tests eight bytes at once. The XOR turns each backslash into a zero byte. Without a zero byte, subtracting
+ * one from each byte sets no top bit that was clear. */
 static inline bool has_backslash(uint64_t word) {
   const uint64_t ones = UINT64_MAX / UINT8_MAX, others = word ^ ones * '\\';
   return ((others - ones) & ~others & ones << 7) != 0;

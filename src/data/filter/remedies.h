@@ -1,5 +1,5 @@
-/* Writes the filters that a refusal offers in place of a condition. None of them matches more than the
- * condition that it replaces. */
+/* Writes the filters that a refusal offers in place of a condition. None matches more than the condition
+ * that it replaces, provided that the documents agree on where its path meets an array. */
 #ifndef CORACLE_FILTER_REMEDIES_H
 #define CORACLE_FILTER_REMEDIES_H
 

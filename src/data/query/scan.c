@@ -2,8 +2,8 @@
 
 #include "base/simulated.h"
 #include "filter/derivation.h"
-#include "filter/instants.h"
 #include "query/key_filter.h"
+#include "query/sort_forms.h"
 
 #include <assert.h>
 
@@ -240,50 +240,6 @@ static void leave_index_order(struct scan *scan, size_t *budget) {
   scan->has_place = true;
 }
 
-/* ---- The forms of sort values ----
- *
- * A scan notes the forms of the cursor, and of each match that may lie near it or near the page. It need not
- * read all of an ordered range for that, since the range has only one form of times. */
-
-bool scan_has_one_order(const struct scan_report *report) {
-  for (size_t i = 0; i < report->selection->query.keys_n; i++)
-    if (!forms_and_layouts_sort_by_instants(report->forms[i], report->layouts[i])) return false;
-  return report->goal.notes_forms;
-}
-
-static void note_forms(struct scan_report *report, const struct place *place) {
-  const struct query *query = &report->selection->query;
-  for (size_t i = 0; i < query->keys_n; i++)
-    if (!order_key_has_ids(query, i))
-      value_add_form(place->values[i], &report->forms[i], &report->layouts[i]);
-}
-
-/* Returns false if the scan has ended, because its cursor may come from another order. */
-static bool note_match(struct scan *scan, const struct place *place) {
-  note_forms(&scan->report, place);
-  if (!scan->checks_cursor || scan_has_one_order(&scan->report)) return true;
-
-  scan->report.error =
-      "The parameter after may come from an older node, which sorts times by their text. The "
-      "sorted field has times in several forms, so the next page could repeat or miss "
-      "documents. Start again at the first page, and follow its cursor.";
-  scan->stage = SCAN_FINISHED;
-  return false;
-}
-
-static void note_cursor(struct scan *scan) {
-  const struct selection *s = scan->report.selection;
-  if (s->after.n == 0 || !place_may_be_among_times(&s->query, &scan->report.place)) return;
-  scan->checks_cursor = !s->has_marked_cursor;
-  if (scan->checks_cursor) scan->report.goal.notes_forms = true;
-  if (scan->report.goal.notes_forms) note_forms(&scan->report, &scan->report.place);
-}
-
-/* Returns true if the matches on the far side of the place must still be read for their forms. */
-static bool needs_forms_around(const struct scan *scan, const struct place *place) {
-  return scan->report.goal.notes_forms && place_may_be_among_times(&scan->report.selection->query, place);
-}
-
 /* ---- Passes ---- */
 
 /* Documents from an index come in batches if the scan wants all of them, in any order, for groups, a sweep or
@@ -379,7 +335,7 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
   if (selection->has_short_cursor)
     scan->report.record = store_view_get(view, store, collection, scan->report.place.id);
   else
-    note_cursor(scan);
+    sort_forms_note_cursor(scan);
   if (scan->report.record == NULL) return;
   evaluator_begin_match(&scan->evaluator, store_record_body(scan->report.record));
   if (query_has_derived_key(query))
@@ -419,7 +375,7 @@ static void resume_at_short_cursor(struct scan *scan, size_t *budget) {
         "sort values now, and its values were too long for the Link header. Start again at the "
         "first page. To avoid this, sort by shorter values, or shorten the filters.";
   scan->stage = scan->report.error != NULL ? SCAN_FINISHED : SCAN_PLANNING;
-  if (scan->report.error == NULL) note_cursor(scan);
+  if (scan->report.error == NULL) sort_forms_note_cursor(scan);
   bytes_close(&cursor);
 }
 
@@ -473,7 +429,7 @@ static void stop_using_cache(struct scan *scan) {
 /* Makes a scan that has just begun to follow its choice take its page from the cache, or sort ahead. */
 static void look_for_cached_page(struct scan *scan, size_t *budget) {
   struct scan_report *report = &scan->report;
-  if (needs_forms_around(scan, &report->place) ||
+  if (sort_forms_needed_around(scan, &report->place) ||
       !sorted_ahead_helps(scan->sorted_ahead, &report->choice, &report->goal)) {
     stop_using_cache(scan);
     return;
@@ -624,7 +580,7 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   struct ranked match = {.place.id = store_record_id(scan->report.record), .document = scan->report.record};
   if (!scan->keeps_index_order) evaluator_place(&scan->evaluator, &match.place);
   match.place.score = scan->search.score;
-  if (scan->report.goal.notes_forms && !note_match(scan, &match.place)) return SCAN_MORE;
+  if (scan->report.goal.notes_forms && !sort_forms_note_match(scan, &match.place)) return SCAN_MORE;
   /* An earlier page or pass has covered the matches up to report.place. */
   if (scan->has_place && order_compare(query, &match.place, &scan->report.place) <= 0) return SCAN_MORE;
   if (scan->report.goal.is_long && !scan->streams && best->n == 0) try_to_enter_index_order(scan);
@@ -703,8 +659,8 @@ static void take_batch(struct scan *scan, size_t *budget) {
     if (scan->has_place) goal.after = &report->place;
     if (scan->best.n > 0 && scan->best.n == scan->best.max) goal.last = &best_last(&scan->best)->place;
   }
-  if ((goal.after != NULL && needs_forms_around(scan, goal.after)) ||
-      (goal.last != NULL && needs_forms_around(scan, goal.last)))
+  if ((goal.after != NULL && sort_forms_needed_around(scan, goal.after)) ||
+      (goal.last != NULL && sort_forms_needed_around(scan, goal.last)))
     goal.after = goal.last = NULL;
   leaf_scan_use_cache(scan->leaves, report->view, report->collection, scan->reader.end - scan->reader.at);
   leaf_scan_take_batch(scan->leaves, &scan->reader, &goal, budget);
@@ -739,7 +695,7 @@ static bool is_outside_page(struct scan *scan, size_t *budget) {
 
   struct place place = {.id = store_record_id(record)};
   if (query->keys_n > 0) scan_find_values(scan, record, &place, budget);
-  if (needs_forms_around(scan, &place)) return false;
+  if (sort_forms_needed_around(scan, &place)) return false;
   return (is_full && order_compare(query, &place, &best_last(&scan->best)->place) > 0) ||
          (scan->has_place && order_compare(query, &place, &scan->report.place) <= 0);
 }

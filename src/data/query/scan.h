@@ -153,9 +153,6 @@ void scan_find_values(struct scan *, const struct store_record *, struct place *
 /* Returns true if the search for the page has read its source to the end. It may still be checking the last
  * candidates. */
 bool scan_has_taken_all(const struct scan *);
-/* Returns true if the scan has noted the forms of its sort values, and the order of bytes would have put its
- * matches at the same places. */
-bool scan_has_one_order(const struct scan_report *);
 /* Returns the value at one of the query's paths in the latest match. The scan must be unordered, and have a
  * condition that no index decides. */
 static inline struct slice scan_match_value(const struct scan *scan, size_t path) {

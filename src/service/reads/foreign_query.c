@@ -452,10 +452,9 @@ static bool reject_place_of_nulls(const struct exchange *x, struct slice name, s
   const bool descends = slice_is_caseless(take_direction(&field), "desc") && field.at[0] != '-';
   return reject_request(x, PROBLEM_INVALID_PARAMETER,
                         "The parameter %.*s would sort by a field called \"%.*s\". An order cannot choose "
-                        "the place of null, which "
-                        "is the least value; documents without the field come last. Write sort=%s%.*s for "
-                        "that order. To sort by "
-                        "a field of that name, write its path as a JSON pointer.",
+                        "the place of null, which is the least value; documents without the field come last. "
+                        "Write sort=%s%.*s for that order. To sort by a field of that name, write its path "
+                        "as a JSON pointer.",
                         (int)name.n, name.at, (int)smaller_of(key.n, QUOTED_BYTES_MAX), key.at,
                         descends ? "-" : "", (int)smaller_of(field.n, QUOTED_BYTES_MAX), field.at);
 }

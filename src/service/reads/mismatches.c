@@ -144,7 +144,7 @@ static bool check_part(const struct comparison *c, const struct part *part) {
   if (!ignores_reference && (r == NULL || fits(c, r, parents))) return true;
 
   struct bytes cause = {0}, right = {0};
-  part_refuse(part, &cause, "%s", "");
+  part_refuse(part, &cause, "%s", ""); /* writes only the subject */
   if (r != NULL)
     append_cause(c, r, parents, &cause);
   else

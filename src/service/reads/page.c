@@ -7,6 +7,7 @@
 #include "base/protocol.h"
 #include "filter/ambiguity.h"
 #include "query/reader.h"
+#include "query/sort_forms.h"
 #include "reads/overlay.h"
 #include "reads/ranked_cursor.h"
 #include "reads/search_wait.h"
@@ -296,7 +297,7 @@ const struct place *page_next_after(const struct page *p) {
 /* Begins a cursor with its mark, if it needs one (query/selection.h). */
 static void write_cursor_mark(const struct exchange *x, const struct page *p, struct bytes *out) {
   const struct scan_report *scan = &p->scan.report;
-  if (may_have_older_nodes(x) && scan_has_one_order(scan)) return;
+  if (may_have_older_nodes(x) && sort_forms_have_one_order(scan)) return;
   if (place_may_be_among_times(&scan->selection->query, page_next_after(p)))
     bytes_append_string(out, CURSOR_MARK);
 }

@@ -228,6 +228,7 @@ static enum api_action refuse_patch(struct exchange *x, struct change_job *c) {
   struct store_record *document = store_record_ref(c->checking->first_failed);
   const struct slice id = store_record_id(document);
   const uint64_t matches_n = c->checking->matches_n;
+  /* The cause is cut, so that it fits into PROBLEM_DETAIL_BYTES_MAX behind the counts and a usual id. */
   snprintf(error.detail, sizeof error.detail,
            "Nothing was changed: the patch fails for %s of %s matches. For the document \"%.*s\": %.640s",
            GROUPED(c->failed_n), GROUPED(matches_n), (int)id.n, id.at, c->checking->first_failure.detail);
