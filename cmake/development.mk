@@ -36,8 +36,8 @@ help-all: help
 	@echo 'make test-paused         runs test-medium and test-clients, and freezes them for 2 s now and then; needs root'
 	@echo 'make list-exempt         lists the tests of elections and deadlines, which test-paused skips'
 	@echo 'make test-surroundings   tests the clients in Next.js, Jest and FastAPI, and behind HAProxy and Varnish'
-	@echo "make test-pydantic       tests Python's models with pydantic 2.13 and SQLModel; needs micromamba"
-	@echo "make test-random-models  tries MODELS=2000 generated models with Debian's pydantic and with 2.13"
+	@echo "make test-pydantic       tests Python's models with the newest pydantic and SQLModel; needs micromamba"
+	@echo "make test-random-models  tries MODELS=2000 generated models with the oldest and newest pydantic and SQLModel"
 	@echo 'make test-old-toolchain  runs `make demo` and `make test` with the versions of Ubuntu 22.04; needs micromamba'
 	@echo "make test-containers     builds the image, and types the manual's Compose steps into Podman; needs root and micromamba"
 	@echo 'make test-guest          boots the Debian package in QEMU, and cuts its power CUTS=5 times; needs root'
@@ -71,20 +71,24 @@ setup-all: setup
 everything: $(BUILD)/release/CTestTestfile.cmake
 	cmake --build $(BUILD)/release
 
-# Some faults show only with a newer pydantic than Debian's.
-PYDANTIC = $(abspath $(BUILD))/pydantic-2.13-sqlmodel
-$(PYDANTIC)/bin/pytest:
-	micromamba create --yes --quiet --override-channels -c conda-forge -p $(PYDANTIC) \
-	  python=3.13 pydantic=2.13 sqlmodel=0.0.37 pytest cryptography
+# The oldest and newest versions that sdk/python/pyproject.toml names. With a recent typing_extensions, pydantic 1.8
+# refuses every Literal.
+PYDANTIC_1.8 = python=3.9 pydantic=1.8 typing_extensions=3.10 pytest=6.2 cryptography=3.4
+PYDANTIC_2.8 = pydantic=2.8.0 sqlmodel=0.0.31 sqlalchemy=2.0.22 pytest cryptography
+PYDANTIC_2.14 = pydantic=2.14 sqlmodel=0.0.37 sqlalchemy=2.0 pytest cryptography
+PYDANTIC = $(abspath $(BUILD))/pydantic
+$(PYDANTIC)-%/bin/pytest:
+	micromamba create --yes --quiet --override-channels -c conda-forge -p $(PYDANTIC)-$* $(PYDANTIC_$*)
 
-test-pydantic: build $(PYDANTIC)/bin/pytest
+test-pydantic: build $(PYDANTIC)-2.14/bin/pytest
 	for files in 'test/clients/sdk/test_*model*.py' test/cluster/data/test_strict_models.py; do CORACLE_PYDANTIC=2 \
-	  CORACLE_BIN=$(abspath $(CORACLE)) $(PYDANTIC)/bin/python3 -B -m pytest -q -p no:cacheprovider $$files || exit; done
+	  CORACLE_BIN=$(abspath $(CORACLE)) $(PYDANTIC)-2.14/bin/python3 -B -m pytest -q -p no:cacheprovider $$files || exit; done
 
 MODELS = 2000
-test-random-models: build $(PYDANTIC)/bin/pytest | setup
-	for python in /usr/bin/python3 $(PYDANTIC)/bin/python3; do CORACLE_BIN=$(abspath $(CORACLE)) CORACLE_MODELS=$(MODELS) \
-	  $$python -B -m pytest -q -s -p no:cacheprovider test/clients/sdk/test_random_models.py || exit; done
+test-random-models: build $(foreach version,1.8 2.8 2.14,$(PYDANTIC)-$(version)/bin/pytest) | setup
+	for python in /usr/bin/python3 $(foreach version,1.8 2.8 2.14,$(PYDANTIC)-$(version)/bin/python3); do \
+	  CORACLE_BIN=$(abspath $(CORACLE)) CORACLE_MODELS=$(MODELS) \
+	  $$python -B -m pytest -q -s -p no:cacheprovider test/clients/sdk/test_random_model*.py || exit; done
 
 test-old-toolchain:
 	test/debian/old_toolchain.sh $(BUILD)/old-toolchain

@@ -31,6 +31,9 @@ coracle_test(NAME structure_releases LABEL structure
 # The clients and the console have no code for the nodes of other releases.
 coracle_test(NAME structure_one_version LABEL structure
   COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_one_version.py)
+# The Python client reads no program's code, and only the listed private names of its libraries.
+coracle_test(NAME structure_python_client LABEL structure
+  COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_python_client.py)
 # A release build is hardened, and loads only the expected libraries.
 if(CORACLE_HARDENING AND CMAKE_BUILD_TYPE MATCHES "^Rel" AND NOT CORACLE_SANITIZE)
   coracle_test(NAME structure_program LABEL structure

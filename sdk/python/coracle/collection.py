@@ -769,7 +769,8 @@ class Collection(_Collection[T], _Blocking):
     Reading
     -------
     A field with the alias _id counts as the id. `fields` and `only_fields` are refused, since the model would fill in
-    defaults; use db[name] to read some fields. A document that does not fit the model raises a ValueError or TypeError.
+    defaults. To read some fields, use db[name], or pass `into` with a model of just those. A document that does not fit
+    the model raises a ValueError or TypeError.
 
     The client builds a dataclass from its type hints. It understands nested and generic classes, containers, unions,
     aliases such as `type Day = date`, dates, times, UUIDs, Enums and Decimals. Fields of other types get the JSON as it

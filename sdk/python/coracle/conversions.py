@@ -5,16 +5,18 @@ from __future__ import annotations
 
 import functools
 import json
+import sys
 from collections.abc import Callable
 from datetime import timedelta
 from decimal import Decimal
 from typing import Any, Union, get_origin
 
 from .errors import Document
-from .layouts import _ABSENT, _value_at
+from .layouts import _as_input, _layout_of
 from .loading import _ARRAYS
-from .models import _Path
-from .places import _attempt, _list_adapter, _type_reader, _TypedPlace
+from .models import _attempt, _is_model
+from .paths import _ABSENT, _Path, _value_at
+from .places import _TypedPlace, _place_at, _type_reader
 from .round_trips import _ThroughJson
 
 _JSON_TYPES = {str: "string", int: "number", float: "number", Decimal: "number", bool: "boolean"}
@@ -89,22 +91,40 @@ class _Conversion:
                 if isinstance(value, str) and isinstance(read, Decimal) and self._stays_text(path):
                     continue
                 if index not in converted and _attempt(forms.__contains__, read) is True:
-                    self._require_strict_type(place, value, path)
                     converted[index] = forms[read]
         return [converted.get(index, each) for index, each in enumerate(given)]
 
-    def _require_strict_type(self, place: _TypedPlace, value: object, path: _Path) -> None:
-        """A read is never strict, since JSON has no dates. But a strict field must not take "5" for an integer."""
-        if not hasattr(place.owner, "model_validate"):
-            return
-        adapter, text = _attempt(_list_adapter, place.owner, place.hint), json.dumps([value], default=float)
-        if adapter is _ABSENT or _attempt(adapter.validate_json, text) is not _ABSENT:
-            return
-        if _attempt(functools.partial(adapter.validate_json, strict=False), text) is not _ABSENT:
-            raise ValueError(
-                f'The field "{".".join(map(str, path))}" of {self._model.__name__} is strict, and has got a value of '
-                f"the type {type(value).__name__}, so nothing was written. Convert it to the field's type first."
-            )
+
+def _require_strict_types(model: Any, document: Any, old: Any, dump: Any, *, path: _Path = ()) -> None:
+    """A read is never strict, since JSON has no dates. But a strict field must not take "5" for an integer. All values
+    are JSON. An error counts only if neither the stored document has it, nor the dump of the new one's read."""
+    def errors_of(value: Any) -> list[tuple[_Path, object]]:
+        try:
+            _strict_adapter(cls).validate_json(json.dumps(_as_input(_layout_of(cls), value), default=float))
+        except sys.modules["pydantic"].ValidationError as error:
+            return [(each["loc"], repr(each["input"])) for each in error.errors()]
+        return []
+
+    cls = _place_at(model, path).only_type()
+    if not (_is_model(cls) and hasattr(cls, "__pydantic_validator__")):  # A dataclass may hold pydantic's classes.
+        steps = document if isinstance(document, dict) else range(len(document)) if isinstance(document, list) else ()
+        for step in steps:
+            parts = [_value_at(each, (step,)) for each in (document, old, dump)]
+            _require_strict_types(model, *parts, path=(*path, step))
+        return
+
+    errors = [_attempt(errors_of, each) for each in (document, old, dump)]
+    new, *known = ([] if each is _ABSENT else each for each in errors)
+    for place, _ in (error for error in new if error not in known[0] and error not in known[1]):
+        raise ValueError(
+            f'The field "{".".join(map(str, (*path, *place)))}" of {model.__name__} is strict, and has got a value of '
+            "another type, so nothing was written. Convert it to the field's type first."
+        )
+
+
+@functools.lru_cache(maxsize=1024)
+def _strict_adapter(cls: Any) -> Any:
+    return sys.modules["pydantic"].TypeAdapter(cls)
 
 
 def _possible_places(model: Any, path: _Path) -> list[_TypedPlace]:

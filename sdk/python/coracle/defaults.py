@@ -16,13 +16,13 @@ from typing import Any, NamedTuple, get_origin
 
 from .errors import Document, _is_from_signal
 from .keywords import _field_keywords
-from .layouts import _ABSENT, _layout_of
+from .layouts import _has_own_init, _layout_of
 from .loading import _has_id_alias
-from .models import _is_model, _pydantic_dumps, _with_own_forms
+from .models import _attempt, _is_model, _pydantic_dumps, _with_own_forms
+from .paths import _ABSENT
 from .sqlmodels import _excluded_columns, _is_filled_by_sql, _is_sql_table
 from .timestamps import _field_hint_parts, _timestamp_event
 from .values import _through_json
-from .warning_checks import _only_warning
 
 # A default in these ranges may come from the clock. They are fixed, so that a model gives the same table in every year.
 _CLOCK_SECONDS = range(1_767_225_600, 4_102_444_800)  # from 2026 to 2099
@@ -49,7 +49,16 @@ class _TableRules:
     def __init__(self, model: object) -> None:
         self._model = model
         self.warnings: list[str] = []
-        self.refusals: list[str] = []
+        self._refusals: list[str] = []
+        self._filled_by_code: dict[type, dict[str, None]] = {}  # the fields that each model's own code may fill
+
+    def refusals(self) -> list[str]:
+        """A validator may give a missing field another value than its default. The table would hide that for good."""
+        return self._refusals + [
+            f"A before-validator or __init__() of {model.__name__} may fill {', '.join(fields)} in another way than a "
+            "table would. Declare the table from a base class without that code, in which the fields that it fills are "
+            f"required. {_CONSTANT_ADVICE}" for model, fields in self._filled_by_code.items()
+        ]
 
     def apply(self, field: _DeclaredField, holder: Document) -> None:
         """Changes `holder`, the schema of the field's object, which lacks the defaults that pydantic would write."""
@@ -67,15 +76,18 @@ class _TableRules:
             schema["anyOf"] = [{"type": "string", "format": "date-time"}, {"type": "null"}]
             schema["x-timestamp"] = event
         is_timestamp = "x-timestamp" in schema
-        with _only_warning():
-            for problem in _problems_of_field(field):
+        if (problems := _attempt(lambda: list(_problems_of_field(field, schema)))) is not _ABSENT:
+            for problem in problems:
                 self._warn(field, problem)
-            hints = _field_hint_parts(field.owner, field.name)
-            if schema and any(type(part).__name__ == "SkipJsonSchema" for part in hints):
-                self._warn(field, "has a type in SkipJsonSchema, whose values a table refuses. Remove SkipJsonSchema.")
 
         if not is_timestamp and "default" not in schema and _is_filled_by_sql(field.owner, field.name):
             self._refuse(field, f"is set by SQL, which Coracle does not run. {_advice_for_sql(field)}")
+        is_filled = field.default is not _ABSENT or field.factory is not None or _names_null(schema)
+        if is_filled and not is_timestamp and "default" not in schema:
+            for model in filter(_has_before_validator, dict.fromkeys((field.owner, self._model))):
+                self._filled_by_code.setdefault(model, {})[f"{field.owner.__name__}.{field.name}"] = None
+                return
+
         # A default in the schema comes from json_schema_extra.
         if "default" in schema or (field.default is _ABSENT and field.factory is None):
             if "default" not in schema and _names_null(schema) and (source := self._other_source(field)):
@@ -115,17 +127,12 @@ class _TableRules:
 
     def _other_source(self, field: _DeclaredField) -> str | None:
         """Describes what the model reads if a document lacks the field, unless that is the default."""
-        names = {field.name, field.stored}
         for layout in _layout_of(field.owner).choices:
             stored = {"id", *(each.stored for each in layout.fields)}
             for name in (path[0] for each in layout.named(field.stored) for path in each.inputs):
-                names.add(name)
                 # A table refuses any other name.
                 if name != field.stored and (layout.extra == "allow" or name in stored):
                     return f'a value under its other name "{name}"'
-        for validator in (*_raw_validators(field.owner), *_raw_validators(self._model)):
-            if not names.isdisjoint(_texts_in_code(getattr(validator, "__code__", None))):
-                return f"a value that {validator.__name__}() may derive"
         return None
 
     def _constant_default(self, field: _DeclaredField, schema: Document) -> Any:
@@ -157,7 +164,7 @@ class _TableRules:
         _note_problem(self.warnings, field, problem)
 
     def _refuse(self, field: _DeclaredField, problem: str) -> None:
-        _note_problem(self.refusals, field, problem)
+        _note_problem(self._refusals, field, problem)
 
 
 def _note_problem(sentences: list[str], field: _DeclaredField, problem: str) -> None:
@@ -186,24 +193,15 @@ def _forbid_null(schema: Document) -> None:
         schema["anyOf"] = others
 
 
-def _raw_validators(model: Any) -> list[Any]:
-    """Returns the functions that get a whole object before its defaults, and so can tell that a field is missing."""
-    library = str(getattr(model.__init__, "__module__", "")).partition(".")[0]
-    is_generated = dataclasses.is_dataclass(model) or library in ("pydantic", "sqlmodel", "sqlalchemy")
-    constructors = [] if is_generated else [model.__init__]
+def _has_before_validator(model: Any) -> bool:
+    """Tells whether the program's code gets a whole object before its defaults, and so sees that a field is missing."""
+    if not dataclasses.is_dataclass(model) and _has_own_init(model):
+        return True
     if hasattr(model, "__pydantic_decorators__"):
         decorators = model.__pydantic_decorators__
         validators = [*decorators.model_validators.values(), *decorators.root_validators.values()]
-        return [*constructors, *(getattr(model, each.cls_var_name) for each in validators if each.info.mode != "after")]
-    return [*constructors, *getattr(model, "__pre_root_validators__", ())]
-
-
-def _texts_in_code(code: object) -> Iterator[str]:
-    """A validator needs a real document to run. So only its string constants tell which fields it may set."""
-    if isinstance(code, str):
-        yield code
-    for inner in code if isinstance(code, (tuple, frozenset)) else getattr(code, "co_consts", ()):
-        yield from _texts_in_code(inner)
+        return any(each.info.mode != "after" for each in validators)
+    return bool(getattr(model, "__pre_root_validators__", ()))
 
 
 # ---- Constant defaults
@@ -295,12 +293,14 @@ def _may_be_clock(number: Decimal) -> bool:
 # ---- Warnings
 
 
-def _problems_of_field(field: _DeclaredField) -> Iterator[str]:
-    """Yields the ends of sentences that begin with the field's name."""
-    classes = [part for part in _field_hint_parts(field.owner, field.name) if isinstance(part, type)]
-    classes = [cls for cls in classes if cls is not type(None)]  # noqa: E721
+def _problems_of_field(field: _DeclaredField, schema: Document) -> Iterator[str]:
+    """Yields the ends of sentences that begin with the field's name. Each foretells that the table refuses a write."""
+    parts = _field_hint_parts(field.owner, field.name)
+    if schema and any(type(part).__name__ == "SkipJsonSchema" for part in parts):
+        yield "has a type in SkipJsonSchema, whose values a table refuses. Remove SkipJsonSchema."
+    classes = [part for part in parts if isinstance(part, type) and part is not type(None)]  # noqa: E721
     if classes == [datetime]:
-        if _gives_time_without_zone(field.factory):
+        if field.factory in (datetime.now, datetime.utcnow, datetime.today):
             yield f"gets a time without a zone, which a table refuses. {_TIME_ADVICE}"
         form = _stored_result(field, lambda: datetime.now(timezone.utc))
         if form is not _ABSENT and not _is_time_with_zone(str(form)):
@@ -310,17 +310,3 @@ def _problems_of_field(field: _DeclaredField) -> Iterator[str]:
     for secret in (cls for cls in classes if cls.__name__ == "SecretStr"):
         if _stored_result(field, lambda: secret("example")) is _ABSENT:
             yield "is a secret, which pydantic would store as asterisks. Give the field a serializer."
-
-
-def _gives_time_without_zone(factory: Any) -> bool:
-    """The factory must not be called. So this recognises the usual functions by the names in their code."""
-    if factory in (datetime.now, datetime.utcnow, datetime.today):
-        return True
-    code = getattr(factory, "__code__", None)
-    if code is None or code.co_argcount or code.co_freevars:  # A variable may hold a zone.
-        return False
-    names = set(code.co_names)
-    if ("tzinfo",) in code.co_consts:  # No name of a zone follows in replace(tzinfo=None).
-        return bool(code.co_names[-1:] == ("replace",))
-    reads_clock = not names.isdisjoint({"datetime", "dt"}) and not names.isdisjoint({"now", "utcnow", "today"})
-    return reads_clock and names <= {"datetime", "dt", "now", "utcnow", "today", "timedelta", "replace"}

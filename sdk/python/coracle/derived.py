@@ -8,10 +8,11 @@ from typing import Any
 
 from .errors import Document
 from .field_rules import _FieldRules, _rule_path
-from .hidden import _hidden_paths
-from .layouts import _ABSENT, _Layout, _layout_of, _value_at
-from .models import _dump_model, _Path, _pydantic_dumps, _with_own_forms
+from .layouts import _Layout, _layout_of
+from .models import _dump_model, _pydantic_dumps, _with_own_forms
+from .paths import _ABSENT, _Path, _value_at
 from .round_trips import _ThroughJson
+from .unknown_fields import _unknown_paths
 
 
 def _with_derived(
@@ -47,8 +48,8 @@ def _require_replaceable(rules: _FieldRules, layout: _Layout, elements: list[Any
     if not rules.is_derived(path):
         advice = f'Name the whole array: derived=["{array}"].'
         raise ValueError(f"{cause} which derived value. Nothing was written. {advice}")
-    for hidden in _hidden_paths(layout, elements, path):
-        raise ValueError(f'{cause} the stored "{hidden[-1]}". Nothing was written. Add that field to the model.')
+    for unknown in _unknown_paths(layout, elements, path):
+        raise ValueError(f'{cause} the stored "{unknown[-1]}". Nothing was written. Add that field to the model.')
 
 
 def _only_arguments(rules: _FieldRules, layout: _Layout, value: Any, path: _Path) -> Any:

@@ -9,16 +9,16 @@ from typing import Any
 from .arguments import _name, _wrong
 from .cluster import _Cluster
 from .errors import Document
-from .layouts import _ABSENT, _NO_LAYOUT, _Field, _Layout, _layout_of
+from .layouts import _NO_LAYOUT, _Field, _Layout, _layout_of
 from .loading import _has_id_alias
 from .models import _SCALARS, _is_model
 from .patches import _REMOVAL, _has_change
+from .paths import _ABSENT
 from .places import _declared_field
 from .round_trips import _checked_dump, _dump_and_misreads, _fields_of, _Misread
 from .shapes import _shape_of_model
 from .sqlmodels import _refuse_relationships
 from .timestamps import _fields_with_default_now
-from .unread import _give_default_id, _require_whole
 from .values import _THROUGH_JSON, _Change
 
 
@@ -27,7 +27,6 @@ def _direct_dump(instance: Any) -> Document | None:
     others. pydantic can tell that since 2.7."""
     if not _layout_of(type(instance)).dumps_directly:
         return None
-    _require_whole(instance)
     try:
         fields: Document = instance.model_dump(by_alias=True, round_trip=True, warnings="error")
     except (TypeError, ValueError):
@@ -51,7 +50,6 @@ def _exact_dump(model: Any, instance: object) -> Document | None:
 def _dump_document(db: _Cluster, document: object, id: object, checks: bool) -> tuple[Document, list[_Misread]]:
     """Returns a copy of the document's fields. `id` is None for a new document. With `checks`, it also finds the values
     that the client's own forms would change."""
-    _give_default_id(document)
     cls = type(document)
     misreads: list[_Misread] = []
     fields: object = None if checks else _direct_dump(document)

@@ -1,7 +1,7 @@
 """A collection's options `derived` and `masked`.
 
 A validator that sets a status looks like one that hides a phone number. Only the program knows which value to store.
-derived.py and hidden.py apply these rules."""
+derived.py and masks.py apply these rules."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from typing import Any
 
 from .arguments import Fields, _wrong
 from .layouts import _Layout, _layout_of
-from .models import _Path
 from .names import _holder_of, _Steps, _steps
+from .paths import _Path
 
 
 class _FieldRules:

@@ -19,7 +19,7 @@ from .microseconds import _for_related
 from .models import _is_model
 from .names import _listed_paths, _require_query_names, _sort_paths, _Steps, _steps
 from .operators import Operators
-from .projections import _Projection, _projection, _without_unread
+from .projections import _require_chosen_fields
 from .relationships import _load_with_relationships, _relationship_parts, _without_links
 from .sqlmodels import _is_sql_table
 from .values import _encode_other, _kind_of, _stringify, _TimeFormat
@@ -115,9 +115,9 @@ class _Joining(_AddedFields):
         if self._has_relationships:
             self.model = into or getattr(collection, "_model", None)
         self._is_sql_table = _is_sql_table(self.model)
-        self._projections: dict[str | None, _Projection] = {}  # by the fields of the outermost document
         if self.model is None:
             _refuse_unmasking(collection, self._join)
+        self.require_fields(None)  # A join may choose fields too.
         # No validator of the collection's model knows these values, so `into` does not help.
         for name in self.expressions:
             if self.shows_masked((name,)):
@@ -125,31 +125,24 @@ class _Joining(_AddedFields):
         if _has_masked_total(self._join, self.parts):
             raise _masked_error("A total of the join")
 
+    def require_fields(self, fields: str | None) -> None:
+        """Takes the fields that the read chooses of the outermost document."""
+        if self.model is not None:
+            _require_chosen_fields(self.model, fields, {**self.parts, **dict.fromkeys(self.expressions, {})})
+
     def without_added(self, document: Document) -> Document:
         return {name: value for name, value in document.items() if not self.has(name)}
 
-    def load(self, document: Document | None, fields: str | None = None) -> Any:
-        """`fields` are those of the outermost document, if the read has chosen some."""
+    def load(self, document: Document | None) -> Any:
         if document is not None and self._has_relationships:
             document = _without_links(document, self.parts)
-        if self.model is None:
-            return document
         if self._is_sql_table:
-            instance = _load_with_relationships(self.model, document, self.parts, self._projection_for(fields))
-        else:
-            instance = _load_document(self.model, document)
-        return _without_unread(instance, self._projection_for(fields), document, True)
+            return _load_with_relationships(self.model, document, self.parts)
+        return _load_document(self.model, document)
 
-    def loads_whole(self, fields: str | None) -> bool:
+    def loads_plainly(self) -> bool:
         """Tells whether load() does no more than read the document with the model, if there is one."""
-        if self._has_relationships or self._is_sql_table:
-            return False
-        return self.model is None or self._projection_for(fields).is_whole
-
-    def _projection_for(self, fields: str | None) -> _Projection:
-        if fields not in self._projections:
-            self._projections[fields] = _projection(fields, {**self.parts, **dict.fromkeys(self.expressions, {})})
-        return self._projections[fields]
+        return not (self._has_relationships or self._is_sql_table)
 
 
 def _encode_join(model: Any, join: object, time_format: _TimeFormat) -> Document:

@@ -13,11 +13,10 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from typing import Any, Literal, NamedTuple, get_args, get_origin, get_type_hints
 
-from .errors import Document
-from .models import _is_model, _Path
+from .library_checks import _pydantic_of, _require_supported_library
+from .models import _is_model
+from .paths import _ABSENT, _Path, _value_at, _with_value
 from .sqlmodels import _is_sql_table
-
-_ABSENT: Any = object()
 
 # These traits can make a read differ from the instance. A "raw validator" gets the JSON before it is
 # converted. An "unstored input" is an excluded field or an InitVar.
@@ -45,6 +44,7 @@ class _Field(NamedTuple):
     tags: list[Any] | None = None  # the values of a Literal
     is_excluded: bool = False
     is_argument: bool = True  # A read sets a dataclass's field(init=False) after __post_init__().
+    is_required: bool = False
 
     @property
     def is_renamed(self) -> bool:
@@ -65,6 +65,8 @@ class _Layout:
         self.kind: str | None = None  # its type in a core schema of pydantic 2
         self.cls: type | None = None  # its class, if that kind is "model"
         self.extra = "ignore"  # or "allow" or "forbid"
+        self.extras: _Layout | None = None  # It describes the allowed extra fields, if they have a type.
+        self.is_strict = False
         self.traits: set[_Trait] = set()
         self.sql_table: type | None = None  # its class, if that is a table of SQLModel
         self.is_text_duration = False  # It is stored as text such as "PT9S", which does not sort by its length.
@@ -80,7 +82,7 @@ class _Layout:
         found, seen = [self], {self}
         for layout in found:
             yield layout
-            inner = [layout.elements, *(field.layout for field in layout.fields)] if is_deep else []
+            inner = [layout.elements, layout.extras, *(field.layout for field in layout.fields)] if is_deep else []
             for other in (*layout.options, *inner):
                 if other and other not in seen:
                     seen.add(other)
@@ -115,6 +117,10 @@ class _Layout:
     @functools.cached_property
     def forbids_extra(self) -> bool:
         return any(layout.extra == "forbid" for layout in self._reach(True))
+
+    @functools.cached_property
+    def has_strict_types(self) -> bool:
+        return any(layout.is_strict for layout in self._reach(True))
 
     @functools.cached_property
     def is_plain(self) -> bool:
@@ -246,6 +252,7 @@ def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
         return _Layout([inner, known[cls]]) if hasattr(cls, "__value__") else inner
     if cls in known:
         return known[cls]
+    _require_supported_library(cls, _layout_of)
     layout = known[cls] = _Layout()
     if hasattr(cls, "model_validate"):
         cls.model_rebuild(raise_errors=False)  # A model may have deferred its schema.
@@ -256,9 +263,9 @@ def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
         for name, field in cls.__fields__.items():
             inputs: list[_Path] = [(field.alias,), (name,)] if by_name else [(field.alias,)]
             inner, is_excluded = _layout_of_old_field(field, known), getattr(field.field_info, "exclude", None) is True
-            layout.fields.append(_Field(name, field.alias, inputs, inner, is_excluded=is_excluded))
+            layout.fields.append(_Field(name, field.alias, inputs, inner, None, is_excluded, True, field.required))
         layout.extra = cls.__config__.extra
-        has_init = any("__init__" in vars(each) for each in cls.__mro__[:-1] if not _is_of_pydantic(each))
+        has_init = _has_own_init(cls)
         if has_init or cls.__pre_root_validators__ or cls.__post_root_validators__:
             layout.add_validator(has_init or bool(cls.__pre_root_validators__))
         if getattr(cls, "__exclude_fields__", None):  # since pydantic 1.9
@@ -273,9 +280,10 @@ def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
         hints = _known_hints(cls)
         for field in dataclasses.fields(cls):
             name, inner = field.name, _layout_of_hint(hints.get(field.name), known)
-            layout.fields.append(_Field(name, name, [(name,)], inner, is_argument=field.init))
+            is_required = field.init and field.default is field.default_factory is dataclasses.MISSING
+            layout.fields.append(_Field(name, name, [(name,)], inner, is_argument=field.init, is_required=is_required))
         layout.kind = "dataclass"
-        is_validated = hasattr(cls, "__pydantic_validator__") or hasattr(cls, "__pydantic_model__")
+        is_validated = _pydantic_of(cls) is not None
         if is_validated or hasattr(cls, "__post_init__") or _has_own_assignments(cls):
             layout.add_validator(is_validated)
         if any(each is dataclasses.InitVar or isinstance(each, dataclasses.InitVar) for each in hints.values()):
@@ -285,19 +293,17 @@ def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
 
 def _has_own_assignments(cls: Any) -> bool:
     """Tells whether the program's code gets the values of a dataclass. A generated method has no file."""
-    codes = [getattr(method, "__code__", None) for method in (cls.__init__, cls.__setattr__)]
+    methods = [method for method in (cls.__init__, cls.__setattr__) if inspect.isfunction(method)]
     attributes = [inspect.getattr_static(cls, field.name, None) for field in dataclasses.fields(cls)]
-    return any(code and code.co_filename != "<string>" for code in codes) or any(
+    return any(inspect.getfile(method) != "<string>" for method in methods) or any(
         hasattr(each, "__set__") and not isinstance(each, types.MemberDescriptorType) for each in attributes
     )
 
 
 def _has_own_init(cls: Any) -> bool:
-    """Takes a model of pydantic 2. SQLModel has a constructor, and SQLAlchemy wraps that of each table."""
-    init = cls.__init__
-    while hasattr(init, "_sa_original_init"):
-        init = init._sa_original_init
-    return str(getattr(init, "__module__", "")).partition(".")[0] not in ("pydantic", "sqlmodel", "sqlalchemy")
+    """Takes a model of pydantic. SQLAlchemy gives each table a constructor, to which no read passes a value."""
+    own_classes = [each for each in cls.__mro__[:-1] if not (_is_of_library(each) or _is_sql_table(each))]
+    return any("__init__" in vars(each) for each in own_classes)
 
 
 def _known_hints(cls: type) -> dict[str, Any]:
@@ -307,8 +313,8 @@ def _known_hints(cls: type) -> dict[str, Any]:
     return {}
 
 
-def _is_of_pydantic(cls: type) -> bool:
-    return cls.__module__.startswith("pydantic.")
+def _is_of_library(cls: type) -> bool:
+    return cls.__module__.startswith(("pydantic.", "sqlmodel."))
 
 
 def _layout_of_old_field(field: Any, known: dict[Any, _Layout]) -> _Layout:
@@ -320,7 +326,7 @@ def _layout_of_old_field(field: Any, known: dict[Any, _Layout]) -> _Layout:
         layout.traits.add("union")
     for validator in field.class_validators.values():
         layout.add_validator(validator.pre)
-    if hasattr(field.type_, "__get_validators__") and not (_is_model(field.type_) or _is_of_pydantic(field.type_)):
+    if hasattr(field.type_, "__get_validators__") and not (_is_model(field.type_) or _is_of_library(field.type_)):
         layout.add_validator(True)
     for cls in (field.type_, field.outer_type_):  # pydantic makes a class of a field's constraints.
         if hasattr(cls, "__get_validators__") and not (_is_model(cls) or _is_model(get_origin(cls))):
@@ -356,6 +362,9 @@ class _CoreSchema:
                 name = field["property_name"]
                 layout.fields.append(_Field(name, field.get("alias") or name, [], _Layout()))
             layout.extra = schema.get("extra_behavior") or config.get("extra_fields_behavior") or "ignore"
+            if extras := self._inner(schema, config, "extras_schema", "extras_keys_schema"):
+                layout.extras = _Layout(extras)
+                layout.traits.add("constraint")
             if any(field.get("serialization_exclude") or field.get("init_only") for field in fields.values()):
                 layout.traits.add("unstored input")
             if any(field.get("serialization_exclude_if") for field in fields.values()):
@@ -379,6 +388,7 @@ class _CoreSchema:
             layout.add_validator(is_raw)
         if any(name in schema or (kind == "str" and name in config) for name in _CONSTRAINTS):
             layout.traits.add("constraint")
+        layout.is_strict = bool(schema.get("strict", config.get("strict")))
 
         # pydantic does not read all forms that these options write.
         is_encoded = kind == "bytes" and config.get("ser_json_bytes", "utf8") != "utf8"
@@ -406,55 +416,12 @@ class _CoreSchema:
         paths = [paths] if paths and isinstance(paths[0], str) else paths  # An AliasPath stands alone.
         if not paths or config.get("populate_by_name") or config.get("validate_by_name"):
             paths = [*paths, [name]]
+        is_required = field["schema"]["type"] != "default" and field.get("required", True)
         schema = field["schema"]["schema"] if field["schema"]["type"] == "default" else field["schema"]
         tags = [getattr(tag, "value", tag) for tag in schema["expected"]] if schema["type"] == "literal" else None
         stored = field.get("serialization_alias") or name
         layout, is_excluded = self.layout(field["schema"], config), bool(field.get("serialization_exclude"))
-        return _Field(name, stored, list(map(tuple, paths)), layout, tags, is_excluded)
-
-
-def _value_at(value: Any, path: _Path) -> Any:
-    for step in path:
-        if isinstance(value, list) and isinstance(step, int) and -len(value) <= step < len(value):
-            value = value[step]
-        else:
-            value = value.get(step, _ABSENT) if isinstance(value, dict) else _ABSENT
-    return value
-
-
-def _with_value(holder: Any, path: _Path, value: object) -> Any:
-    """Returns a copy that has the value at the path. It creates the objects and arrays on the way."""
-    if not path:
-        return value
-    step, inner = path[0], _with_value(_value_at(holder, path[:1]), path[1:], value)
-    if isinstance(step, str):
-        return {**(holder if isinstance(holder, dict) else {}), step: inner}
-    elements = list(holder) if isinstance(holder, list) else []
-    elements += [None] * (max(step + 1, -step) - len(elements))
-    elements[step] = inner
-    return elements
-
-
-def _with_values(document: Document, values: dict[_Path, Any]) -> Document:
-    for path, value in values.items():
-        document = _with_value(document, path, value)
-    return document
-
-
-def _without_values(document: Document, paths: Iterable[_Path]) -> Document:
-    """Returns a copy that lacks these fields of objects."""
-    for path in paths:
-        if isinstance(holder := _value_at(document, path[:-1]), dict):
-            document = _with_value(document, path[:-1], {name: holder[name] for name in holder if name != path[-1]})
-    return document
-
-
-def _with_missing_fields(given: Any, complete: Any) -> Any:
-    if isinstance(given, list) and isinstance(complete, list) and len(given) == len(complete):
-        return list(map(_with_missing_fields, given, complete))
-    if not (isinstance(given, dict) and isinstance(complete, dict) and complete):
-        return given
-    return {**complete, **{name: _with_missing_fields(value, complete.get(name)) for name, value in given.items()}}
+        return _Field(name, stored, list(map(tuple, paths)), layout, tags, is_excluded, is_required=is_required)
 
 
 def _as_input(layout: _Layout, value: Any) -> Any:

@@ -43,8 +43,8 @@ def _takes_stored_documents(model: Any) -> bool:
     return _layout_of(model).takes_stored_form and not _has_id_alias(model)
 
 
-def _load_document(model: Any, document: Any, is_partial: bool = False) -> Any:
-    """Returns the document as an instance of the model, if there are both. `is_partial` means a read with `fields`."""
+def _load_document(model: Any, document: Any) -> Any:
+    """Returns the document as an instance of the model, if there are both."""
     if model is None or document is None:
         return document
     if _takes_stored_documents(model):
@@ -61,8 +61,8 @@ def _load_document(model: Any, document: Any, is_partial: bool = False) -> Any:
         document = {name: value for name, value in document.items() if name != "id"}
     if has_id_alias and document.get("_id") is None:
         with suppress(TypeError, ValueError):  # The field may have another type than the id.
-            return _load_pydantic(model, {**document, "_id": id}, is_partial=is_partial)
-    return _load_pydantic(model, document, is_partial=is_partial)
+            return _load_pydantic(model, {**document, "_id": id})
+    return _load_pydantic(model, document)
 
 
 def _load_patched(model: Any, document: Document) -> Any:
@@ -77,13 +77,13 @@ def _load_patched(model: Any, document: Document) -> Any:
         ) from error
 
 
-def _load_pydantic(model: Any, value: Any, is_partial: bool = False) -> Any:
+def _load_pydantic(model: Any, value: Any) -> Any:
     if not hasattr(model, "model_validate"):
         return model.parse_obj(value)
     layout = _layout_of(model)
     renamed = _as_input(layout, value)
     if layout.sql_table:
-        return _load_sql_table(model, renamed, is_partial)
+        return _load_sql_table(model, renamed)
     for table in layout.deep_sql_tables:
         if name := _converted_column(table):
             raise TypeError(

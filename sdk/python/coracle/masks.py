@@ -1,19 +1,126 @@
-"""The new values of the option `masked`. hidden.py keeps the stored ones.
+"""The option `masked`: a field keeps its stored value, unless the program assigns another.
 
-A new value may be a mask already: a constructor runs the validators, a dump runs the serializers, and an instance may
-come from another document. The real value is stored if the instance still has it. Otherwise the write is refused."""
+A mask stands for the stored value only at the path where a read has shown it. Anywhere else the write is refused. So it
+is if a new value is a mask already: a constructor runs the validators, and an instance may come from another document.
+If only a serializer masks a value, the instance still has the real one, which is stored."""
 
 from __future__ import annotations
 
+import json
+from collections import defaultdict
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
+from .edits import _Edit
 from .errors import Document
 from .field_rules import _FieldRules, _rule_path
-from .hidden import _leaves
-from .layouts import _ABSENT, _layout_of, _value_at, _with_values
-from .models import _SCALARS, _is_model, _key_text, _Path
+from .layouts import _layout_of
+from .models import _SCALARS, _is_model, _key_text
+from .paths import _ABSENT, _Path, _all_parts, _leaves, _value_at, _with_value, _with_values
+from .places import _altered_paths
 from .round_trips import _fields_of
+
+
+# ---- Stored values
+
+
+def _with_masked_values(rules: _FieldRules, edit: _Edit, document: Document) -> Document:
+    """Returns the document with the stored values in place of their masks."""
+    masks = _masks_of(rules, edit, document)
+
+    # The elements of an array have no other identity than their positions.
+    shifted = {mask for mask, paths in masks.items() if any(_is_in_resized_array(edit, path) for path in paths)}
+    # These masks hide no value that the write removes.
+    kept = {
+        mask for mask, paths in masks.items()
+        if all(_is_at(edit, path, mask) or _value_at(edit.given, path) == _value_at(edit.old, path) for path in paths)
+    }
+    hidden = set[_Path]().union(*masks.values())
+
+    for path, given in (part for part in _all_parts(edit.given) if rules.is_masked(part[0])):
+        mask, stored = _mask_key(path, given), _value_at(edit.old, path)
+        if mask in shifted:
+            raise _moved_mask_error(rules, path)
+        if edit.is_untouched(path):
+            continue
+        if path in masks.get(mask, ()) and _stays_in_place(edit, path):
+            document = _with_value(document, path, _value_at(edit.stored, path))
+        elif mask in masks and not (given == stored and mask in kept):  # A real value may equal another's mask.
+            raise _moved_mask_error(rules, path)
+        elif given and path in hidden and _has_fewer_parts(_value_at(edit.read, path), stored):
+            raise _moved_mask_error(rules, path)  # The new value would drop the hidden elements.
+
+    for path in (path for path in hidden if _value_at(edit.read, path) is None):
+        if isinstance(holder := _value_at(document, path[:-1]), dict) and path[-1] not in holder:
+            raise _removed_value_error(rules, path)
+    return document
+
+
+def _masks_of(rules: _FieldRules, edit: _Edit, document: Document) -> dict[object, set[_Path]]:
+    """Returns the paths of the stored values that each mask hides."""
+    outermost = [path for path, _ in _all_parts(edit.old) if rules.is_masked(path) and not rules.is_masked(path[:-1])]
+    values = {path: _value_at(edit.stored, path) for path in outermost if _value_at(document, path) is not _ABSENT}
+
+    # The program may have run the validators itself, as with dataclasses.replace(). That is no assignment.
+    masks, hidden = defaultdict(set), []
+    for shown in (edit.read, edit.shown(_with_values(document, values))):
+        for path in _altered_paths(rules.model, edit.old, shown):
+            if rules.is_masked(path):
+                masks[_mask_key(path, _value_at(shown, path))].add(path)
+                hidden.append(path)
+
+    # They may also have got a mask, of which a hash makes yet another one.
+    shown_twice = edit.shown(edit.read) if hidden else _ABSENT
+    for path in hidden:
+        if isinstance(again := _value_at(shown_twice, path), str) and again != _value_at(edit.old, path):
+            masks[_mask_key(path, again)].add(path)
+    return dict(masks)
+
+
+def _mask_key(path: _Path, value: object) -> object:
+    """A blank is a mask only in a field of the same name, so that a program can clear the others."""
+    text = json.dumps(value, sort_keys=True, default=repr)
+    return text if value else (text, path[-1:] if isinstance(path[-1], str) else ())
+
+
+def _is_at(edit: _Edit, path: _Path, mask: object) -> bool:
+    return _mask_key(path, _value_at(edit.given, path)) == mask
+
+
+def _is_in_resized_array(edit: _Edit, path: _Path) -> bool:
+    arrays = [path[:end] for end, step in enumerate(path) if isinstance(step, int)]
+    pairs = [(_value_at(edit.read, array), _value_at(edit.given, array)) for array in arrays]
+    return any(not isinstance(new, list) or len(old) != len(new) for old, new in pairs)
+
+
+def _stays_in_place(edit: _Edit, path: _Path) -> bool:
+    """Tells whether the value is in the object or array that has had it."""
+    holder = path[:-1]
+    return edit.origins.get(holder) == holder and (not isinstance(path[-1], int) or edit.keeps_order(holder))
+
+
+def _has_fewer_parts(shown: Any, stored: Any) -> bool:
+    return isinstance(shown, (list, dict)) and isinstance(stored, (list, dict)) and len(shown) < len(stored)
+
+
+def _moved_mask_error(rules: _FieldRules, path: _Path) -> ValueError:
+    return ValueError(
+        f'The write would replace a stored "{".".join(_rule_path(rules.model, path))}" with its mask, so nothing was '
+        "written. A masked value keeps its path, and an array with masks keeps its elements. To change an element, use "
+        "update() or patch(). To add, remove or move one, use the collection without its model."
+    )
+
+
+def _removed_value_error(rules: _FieldRules, path: _Path) -> ValueError:
+    """The program may have meant the mask, since None in a patch removes a field, and a dump may leave it out."""
+    return ValueError(
+        f'The write would remove a stored "{".".join(_rule_path(rules.model, path))}", which {rules.model.__name__} '
+        "shows as None, so nothing was written. To keep it, put() the instance, or leave the field out of a patch. To "
+        "erase it, use the collection without its model."
+    )
+
+
+# ---- New values
 
 
 class _Serialized(NamedTuple):
@@ -57,7 +164,7 @@ def _refuse_new_masks(rules: _FieldRules, old: Document, new: Document, shown: C
     """Raises if `new` has a mask that `old` lacks. A text is a mask if a read shows it as it is, and shows another text
     as the same. `shown` returns the JSON that a read of a document would give, or _ABSENT."""
     def texts_of(document: Document) -> dict[_Path, str]:
-        leaves = _leaves(document, ())
+        leaves = _leaves(document)
         return {path: text for path, text in leaves if text and isinstance(text, str) and rules.is_masked(path)}
 
     def shown_alike(texts: dict[_Path, str], change: Callable[[str], str]) -> dict[_Path, str]:
@@ -81,7 +188,7 @@ def _refuse_new_masks(rules: _FieldRules, old: Document, new: Document, shown: C
 def _refuse_blank_masks(rules: _FieldRules, new: Document, shown: Callable[[Document], Any]) -> None:
     """Takes a new document from an instance. Raises if it has None or an empty text where a read would show that for
     a real value too, since a constructor or a read may then have dropped one."""
-    for path, blank in _leaves(new, ()):
+    for path, blank in _leaves(new):
         if blank in (None, "") and rules.is_masked(path):
             # Digits also fit a field for numbers.
             if _value_at(shown(_with_values(new, {path: "77777777"})), path) == blank:

@@ -8,11 +8,10 @@ from typing import Any, cast
 
 from .dumps import _stored_fields
 from .errors import Document
-from .layouts import _ABSENT, _layout_of, _value_at
-from .models import _is_model, _key_text, _Path
-from .places import _attempt
+from .layouts import _layout_of
+from .models import _attempt, _described_fields, _is_model, _key_text
+from .paths import _ABSENT, _Path, _value_at
 from .sqlmodels import _is_session_row
-from .unread import _default_of, _described_fields
 
 
 class _Merge:
@@ -97,5 +96,5 @@ def _is_unset(instance: Any, name: str) -> bool:
     if not isinstance(value, (list, dict, set)) and not _is_model(type(value)):
         return True
     # A default that differs each time shows no change.
-    first, second = _attempt(_default_of, field), _attempt(_default_of, field)
+    first, second = (_attempt(field.default_factory or (lambda: field.default)) for _ in range(2))
     return type(first) is not type(value) or _attempt(lambda: value == first or first != second) is not False

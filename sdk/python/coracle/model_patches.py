@@ -14,14 +14,15 @@ from .decimals import _decimals_as_text, _PatchDecimal
 from .dumps import _dump_in_patch
 from .errors import Conflict, Document, _error_of_problem
 from .field_rules import _FieldRules, _rules_of
-from .layouts import _ABSENT, _Layout, _layout_of
+from .layouts import _Layout, _layout_of
 from .model_writes import _GivenDocument, _StoredDocument
+from .models import _attempt
 from .names import _require_known_fields, _require_stored_names, _value_paths
 from .patch_values import (
     _decimals_in, _fits_any_document, _has_constant_defaults, _is_simple_patch, _with_nulls, _with_stored_forms,
 )
 from .patches import _EncodedPatch, _may_remove_fields, _operations_of_merge, _require_patch
-from .places import _attempt
+from .paths import _ABSENT
 from .preview import _apply_patch
 from .values import _parse_exactly, _stringify
 

@@ -13,8 +13,9 @@ from .calls import _checks_options
 from .defaults import _DeclaredField, _TableRules
 from .errors import Document, _log
 from .keywords import _has_table_keywords, _removed_names
-from .layouts import _ABSENT, _layout_of
+from .layouts import _layout_of
 from .models import _is_model
+from .paths import _ABSENT
 from .patterns import _correct_patterns, _pattern_uses, _PatternUses
 
 
@@ -48,8 +49,9 @@ def json_schema(model: _Model | _OldModel, *, table: bool = True, strict: bool =
     - A value with a date, a time, a year from 2026 to 2099, or a Unix time in these years that is no round number. It
       may come from the clock. Values of an Enum or Literal count as constants.
     - The default of a field that a model with extra="allow" also reads under another name. It would hide that value.
-    - The default of a field whose name is a string in a before-validator or __init__, since the model may derive it.
-      The client cannot see a name in a variable or another function. Store such values with update() before you fill.
+
+    A before-validator or __init__ may fill a missing field in any way. So the call raises a ValueError for the defaults
+    of such a model, unless json_schema_extra declares them. Declare the table from a base class without that code.
 
     A table refuses the values of these defaults, and the client warns:
     - default_factory=datetime.utcnow or datetime.now, whose times have no zone. Use CreatedAt, or
@@ -80,6 +82,8 @@ def _schema_of_model(model: Any, is_table: bool, is_strict: bool) -> tuple[Docum
     """Returns the schema and the warnings."""
     if not is_table and _is_model(model) and _has_table_keywords(model):
         raise ValueError("Serial, renamed_from() and removed_fields() work only in a table. Pass table=True.")
+    if _is_model(model):
+        _layout_of(model)  # It refuses an unsupported version of pydantic.
     rules, patterns = _TableRules(model), None
     if _is_old_model(model) and (is_table or not hasattr(model, "model_json_schema")):
         old = _OldSchema(model, rules if is_table else None)
@@ -92,8 +96,8 @@ def _schema_of_model(model: Any, is_table: bool, is_strict: bool) -> tuple[Docum
         schema = model.model_json_schema()
     if is_table and _removed_names(model):
         schema["x-removed"] = _removed_names(model)
-    if rules.refusals:
-        raise ValueError(" ".join(rules.refusals))
+    if refusals := rules.refusals():
+        raise ValueError(" ".join(refusals))
     _correct_patterns(schema, _pattern_uses(model) if patterns is None else patterns)
     return schema, rules.warnings
 
@@ -145,19 +149,19 @@ def _generator_with_stored_names() -> Any:
 
 def _generator_for_table(rules: _TableRules) -> Any:
     base = _generator_with_stored_names()
-    owners: list[type] = []  # the classes whose schemas are being made, from the outermost
+    owners: list[Any] = []  # the core schemas of the classes that are being described, from the outermost
 
     def generate_inner(self: object, schema: Any) -> Any:
         is_class = schema.get("type") in ("model", "dataclass")
         if is_class:
-            owners.append(schema["cls"])
+            owners.append(schema)
         try:
             result = base.generate_inner(self, schema)
         finally:
             if is_class:
                 owners.pop()
         if schema.get("type") in ("model-fields", "dataclass-args"):
-            for field in _declared_fields(owners[-1], schema["fields"]):
+            for field in _declared_fields(owners[-1]["cls"], schema["fields"]):
                 if not field.is_excluded:  # The client also stores a field with SkipJsonSchema.
                     result["properties"].setdefault(field.stored, {})
                 if field.stored in result["properties"]:
@@ -175,19 +179,19 @@ def _generator_for_table(rules: _TableRules) -> Any:
         _limit_digits(result, schema.get("max_digits"), schema.get("decimal_places"))
         return result
 
-    def writes_number(self: Any, schema: Any) -> bool:
+    def writes_number(schema: Any) -> bool:
         """pydantic's schema for validation names text, whatever the model writes."""
-        config = self._config.config_dict
+        config: Document = next((each["config"] for each in reversed(owners) if "config" in each), {})
         is_float = schema["type"] == "timedelta" and config.get("ser_json_timedelta") == "float"
         return bool(is_float or config.get("ser_json_temporal", "iso8601") != "iso8601")
 
     def temporal_schema(self: Any, schema: Any) -> Any:
         of_base = getattr(base, f"{schema['type']}_schema")
-        return {"type": "number"} if writes_number(self, schema) else of_base(self, schema)
+        return {"type": "number"} if writes_number(schema) else of_base(self, schema)
 
     def datetime_schema(self: Any, schema: Any) -> Any:
         """The format date-time needs a zone."""
-        if writes_number(self, schema):
+        if writes_number(schema):
             return {"type": "number"}
         if schema.get("tz_constraint") == "naive":
             return {"type": "string", "pattern": r"^[0-9]{4}(-[0-9]{2}){2}T[0-9]{2}(:[0-9]{2}){2}(\.[0-9]+)?$"}

@@ -1,5 +1,5 @@
-"""Every write through a model passes this file. It stores a document that reads back as the call's result, or raises
-before anything is sent.
+"""Every write through a model passes this file, and follows one rule: dump, read back, compare, and otherwise refuse.
+So it stores a document that reads back as the call's result, or raises before anything is sent.
 
     _GivenDocument   a whole document of the program, for add(), put(), update() and add_all()
     _StoredDocument  the document that a write changes, and how the model shows it
@@ -32,31 +32,32 @@ from typing import Any, cast
 from .arguments import _name
 from .clock import _new_id
 from .cluster import _Cluster
-from .conversions import _Conversion
+from .conversions import _Conversion, _require_strict_types
 from .decimals import _decimals_as_text, _PatchDecimal
 from .derived import _with_computed, _with_derived
 from .dumps import _direct_dump, _dump_document, _exact_dump
+from .edits import _Edit, _InstanceState
 from .errors import Document, _is_from_signal
 from .field_rules import _FieldRules, _rule_path
-from .hidden import _hidden_paths, _HiddenValues, _InstanceState, _leaves
-from .layouts import (
-    _ABSENT, _as_input, _Layout, _layout_of, _value_at, _with_missing_fields, _with_values, _without_values,
-)
+from .layouts import _Layout, _layout_of
 from .loading import _load_document
-from .masks import _masked_attributes, _refuse_blank_masks, _refuse_new_masks, _Serialized, _serialized_values
+from .masks import (
+    _Serialized, _masked_attributes, _refuse_blank_masks, _refuse_new_masks, _serialized_values, _with_masked_values,
+)
 from .merges import _given_fields, _is_unset, _Merge
-from .models import _Path
+from .models import _attempt
 from .names import _require_stored_names, _value_paths
 from .patch_bases import _patched_as_read, _require_same_elements
 from .patch_values import _decimal_texts_in
-from .places import _altered_paths, _attempt, _place_at, _places_of_fields
+from .paths import _ABSENT, _Path, _is_within, _leaves, _value_at, _with_missing_fields, _with_values, _without_values
+from .places import _altered_paths, _place_at, _places_of_fields
 from .queries import _document_path
 from .replays import _completed_document
 from .round_trips import _dump_and_misreads, _facts_of, _Misread, _raise_misread
 from .shapes import _shape_of_model
 from .spellings import _with_written_keys, _with_written_spellings
-from .sqlmodels import _read_sql_table, _validate_sql_table
 from .timestamps import _fields_with_default_now, _stored_timestamps
+from .unknown_fields import _unknown_paths, _with_unknown_fields
 from .values import _THROUGH_JSON, _stringify
 
 _GENERATED_ID = _new_id()  # A document is checked with this id if the cluster will generate one.
@@ -234,13 +235,7 @@ class _StoredDocument:
     def _load(self, document: Document) -> Any:
         value = self._db._parse(_stringify(document, self._db._time_format).encode())
         value = _with_missing_fields(value, copy.deepcopy(self._completed)) if self._completed else value
-        if not self._layout.sql_table:
-            return _load_document(self._model, value)
-
-        # A read of SQLModel shows an id that does not fit. No write stores one, but none can change a stored id.
-        value = _as_input(self._layout, value)
-        instance, unfit = _read_sql_table(self._model, value)
-        return _validate_sql_table(self._model, value) if unfit and not (unfit == ["id"] and self._stored) else instance
+        return _load_document(self._model, value)
 
     def _dump(self, instance: object) -> Any:
         if (fields := _direct_dump(instance)) is not None:
@@ -278,15 +273,15 @@ class _StoredDocument:
         return shape is not None and self._db._time_format == "javascript" and shape.is_written_form(self._stored)
 
     def _state_of(self, instance: object) -> _InstanceState:
-        return _InstanceState(instance, self._dump(instance), list(_hidden_paths(self._layout, self._stored)))
+        return _InstanceState(instance, self._dump(instance), list(_unknown_paths(self._layout, self._stored)))
 
     @functools.cached_property
     def _before(self) -> _InstanceState:
         if self._stored and (state := _attempt(lambda: self._state_of(self.read(self._stored)))) is not _ABSENT:
             return cast(_InstanceState, state)
         # A write may repair an unreadable document. Its known fields then count as shown.
-        hidden = list(_hidden_paths(self._layout, self._stored))
-        return _InstanceState(None, _without_values(self._stored, hidden), hidden)
+        unknown = list(_unknown_paths(self._layout, self._stored))
+        return _InstanceState(None, _without_values(self._stored, unknown), unknown)
 
     def _in_current_format(self) -> Document:
         """A validator may convert old documents, such as from euros to cents. Next to a changed value, an old one would
@@ -298,7 +293,7 @@ class _StoredDocument:
         shown = self._json(dump)
         altered = [
             path for path in _altered_paths(self._model, self._json(stored), shown)
-            if not self._rules.is_masked(path) and not any(each[:len(path)] == path for each in self._before.hidden)
+            if not self._rules.is_masked(path) and not any(_is_within(each, path) for each in self._before.unknown)
         ]
         converted = self._with_defaults(_with_values(stored, {path: _value_at(dump, path) for path in altered}), dump)
         if converted == stored or self._shown(converted) != shown:
@@ -351,9 +346,9 @@ class _StoredDocument:
 
         if not serialized:
             return fields
-        # _HiddenValues takes care of a value that is unchanged, or that a validator has masked.
+        # _with_masked_values() takes care of a value that is unchanged, or that a validator has masked.
         old = read_values(self._stored) if self._stored else {}
-        stored = [value for _, value in _leaves(self._stored, ())]
+        stored = [value for _, value in _leaves(self._stored)]
         masks = [value for value in old.values() if value not in stored]
         values = {
             path: value for path, (written, value) in serialized.items()
@@ -420,10 +415,13 @@ class _StoredDocument:
                 return _place_at(self._model, path).only_type() is Decimal
             return _rule_path(self._model, path) in text_fields
 
-        if old and (self._rules.masked or self._before.hidden):
-            hidden = _HiddenValues(self._rules, old, self._before, instance, given, self._shown, self._json)
-            document = hidden.restore(document)
-        if self._rules.masked and self._layout.alters_values:
+        has_masks = self._rules.masked and self._layout.alters_values
+        if old and (has_masks or any(len(path) > 1 for path in self._before.unknown)):
+            after = _InstanceState(instance, given, self._before.unknown)
+            edit = _Edit(self._model, old, self._before, after, document, self._shown, self._json)
+            document = _with_unknown_fields(edit, document)
+            document = _with_masked_values(self._rules, edit, document) if has_masks else document
+        if has_masks:
             _refuse_new_masks(self._rules, old, document, self._shown)
         if self._rules.derived:
             document = _with_derived(self._rules, document, self._read_or_explain, self._dump, self._json)
@@ -437,6 +435,8 @@ class _StoredDocument:
         # A default that is not stored would be missing for filters, or differ from read to read.
         dump = self._dump(found)
         if not _is_spelt_alike(document, dump):
+            if self._layout.has_strict_types:
+                _require_strict_types(self._model, *self._json([document, old, dump]))
             document = _Conversion(self._model, self._json, stays_text).of(document, old, dump)
         complete = self._with_defaults(document, dump, fills_none)
         if compares:
@@ -519,7 +519,7 @@ class _StoredDocument:
         """The program may have run a validator itself, as a constructor does. Its output then looks like an assignment.
         Yields the places in which the model would have changed the stored value too."""
         def values_by_field(document: Document) -> dict[_Path, dict[_Path, Any]]:
-            leaves = dict(_leaves(document, ()))
+            leaves = dict(_leaves(document))
             return {field: {at: leaves[at] for at in paths} for field, paths in self._by_field(list(leaves)).items()}
 
         if not old or not self._layout.alters_values:
@@ -584,8 +584,8 @@ class _StoredDocument:
             f'A validator of {model} changes "{field}", so nothing was written. Give the collection derived={names} to '
             f"store the validator's value, or masked={names} to store the given or stored one."
         )
-        if self._before.hidden:
-            unknown = ", ".join(".".join(map(str, each)) for each in self._before.hidden[:_NAMED_FIELDS_MAX])
+        if self._before.unknown:
+            unknown = ", ".join(".".join(map(str, each)) for each in self._before.unknown[:_NAMED_FIELDS_MAX])
             message += f" If one of the fields {unknown} marks an old format, convert the document without the model."
         return ValueError(message)
 

@@ -15,9 +15,9 @@ from decimal import Decimal
 from enum import Enum
 from typing import Any, ClassVar, Protocol, Union
 
-from .unread import _require_whole
+from .errors import _is_from_signal
+from .paths import _ABSENT, _Path
 
-_Path = tuple[Any, ...]  # The keys and indexes that lead to a value.
 _ChooseForm = Callable[[_Path, Any, Any], Any]  # It gets a time or a number as pydantic writes it, and as it is.
 
 _SCALARS = {str, int, float, bool, type(None), Decimal, datetime, date}
@@ -45,6 +45,24 @@ def _is_model(cls: object) -> bool:
     return isinstance(cls, type) and (
         hasattr(cls, "model_validate") or hasattr(cls, "parse_obj") or hasattr(cls, "__dataclass_fields__")
     )
+
+
+@functools.lru_cache(maxsize=1024)
+def _described_fields(model: Any) -> abc.Mapping[str, Any]:
+    """Returns the library's own description of each field, by its name in Python."""
+    if dataclasses.is_dataclass(model):
+        return {field.name: field for field in dataclasses.fields(model)}
+    return dict(model.model_fields if hasattr(model, "model_validate") else model.__fields__)
+
+
+def _attempt(function: Callable[..., Any], *values: Any) -> Any:
+    """Returns _ABSENT if the function raises. A model's code may raise anything."""
+    try:
+        return function(*values)
+    except Exception as error:
+        if _is_from_signal(error):
+            raise
+        return _ABSENT
 
 
 def _key_text(key: Any) -> Any:
@@ -162,7 +180,6 @@ def _dump_model(value: Any, dump_pydantic: Callable[[Any], Any] | None = None) -
         return [_dump_model(inner, dump_pydantic) for inner in value]
     if not _is_model(type(value)):
         return value
-    _require_whole(value)
     if dataclasses.is_dataclass(value):
         return {each.name: _dump_model(getattr(value, each.name), dump_pydantic) for each in dataclasses.fields(value)}
     return dump_pydantic(value) if dump_pydantic else _with_own_forms(*_pydantic_dumps(value))

@@ -12,8 +12,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
-from .layouts import _ABSENT, _Layout, _layout_of
+from .layouts import _Layout, _layout_of
 from .loading import _has_id_alias
+from .paths import _ABSENT
 from .places import _places_of_fields
 from .values import _kind_of
 

@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 from .cluster import _Cluster
 from .errors import CoracleError, Document
 from .matches import _fetch_reads
-from .models import _Path
 from .patches import _is_position
+from .paths import _Path
 from .values import _kind_of, _parse_exactly, _stringify
 
 

@@ -11,9 +11,10 @@ from typing import Any
 from .defaults import _stored_result
 from .errors import Document
 from .field_rules import _rule_path
-from .layouts import _ABSENT, _Field, _Layout, _layout_of, _value_at, _with_value, _without_values
-from .models import _dump_model, _is_model, _Path
-from .places import _attempt, _places_of_fields, _TypedPlace
+from .layouts import _Field, _Layout, _layout_of
+from .models import _attempt, _dump_model, _is_model
+from .paths import _ABSENT, _Path, _value_at, _with_value, _without_values
+from .places import _TypedPlace, _places_of_fields
 from .preview import _is_equal
 
 

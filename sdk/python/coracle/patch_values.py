@@ -21,14 +21,14 @@ from .conversions import _is_stored_alike
 from .decimals import _ARRAY_END, _PatchDecimal
 from .defaults import _stored_result
 from .errors import Document
-from .hidden import _leaves
-from .layouts import _ABSENT, _layout_of, _value_at
+from .layouts import _layout_of
 from .loading import _ARRAYS
-from .models import _SCALARS, _dump_model, _is_model, _Path, _with_own_forms
+from .models import _SCALARS, _attempt, _dump_model, _is_model, _with_own_forms
 from .names import _steps
 from .patch_bases import _default_at, _fields_with_parts
 from .patches import _PLAIN_TYPES, set_to
-from .places import _attempt, _place_at, _places_of_fields, _type_reader, _TypedPlace
+from .paths import _ABSENT, _Path, _leaves, _value_at
+from .places import _TypedPlace, _place_at, _places_of_fields, _type_reader
 from .values import _THROUGH_JSON, _Change, _kind_of, _stringify
 
 _ConvertValue = Callable[[_TypedPlace, Any], Any]
@@ -109,7 +109,7 @@ def _decimal_texts_in(model: Any, document: Document) -> list[_PatchDecimal]:
     def is_decimal(path: _Path, text: str) -> bool:
         return bool(_is_number_text(text)) and _is_stored_decimal(_place_at(model, path), text)
 
-    texts = [] if _layout_of(model).dumps_directly else [x for x in _leaves(document, ()) if isinstance(x[1], str)]
+    texts = [] if _layout_of(model).dumps_directly else [x for x in _leaves(document) if isinstance(x[1], str)]
     return [_PatchDecimal(tuple(map(str, path)), text, True) for path, text in texts if is_decimal(path, text)]
 
 
@@ -140,18 +140,32 @@ def _pydantic_form(place: _TypedPlace, value: object) -> object:
 
 
 def _with_nulls(model: Any, changes: Any) -> Any:
-    """None in a patch removes a field, which is then read as its default. So None is stored where the field takes it,
-    and has another default."""
+    """None in a patch removes a field, which is then read as its default. So None is stored where the field has another
+    default, and refused where the field cannot take it."""
     def convert(places: list[_TypedPlace], value: Any) -> Any:
         """Within a union, there is a place for each member."""
         if isinstance(value, Mapping):
             members = [place._replace(hint=each) for place in places for each in place.types()]
             return {name: convert([each.child(name) for each in members], inner) for name, inner in value.items()}
-        if value is None and any(x.field and x.field.default is not None and x.allows_none() for x in places):
+        fields = [place for place in places if place.field and place.field.default is not None]
+        if value is not None or not fields or fields[0].steps == ("id",):
+            return value
+        if any(map(_takes_none, fields)):
             return set_to(None)
-        return value
+        if any(place.field and place.field.default is None for place in places):
+            return None
+        raise ValueError(
+            f'The patch has None for "{".".join(fields[0].steps)}", which {model.__name__} does not allow, so nothing '
+            "was written. To keep the stored value, leave the field out, as model_dump(exclude_unset=True) does. To "
+            "reset it, give the default's value."
+        )
 
     return convert([_TypedPlace(model, model)], changes)
+
+
+def _takes_none(place: _TypedPlace) -> bool:
+    """A type such as Literal["a", None] takes it without being Optional."""
+    return place.allows_none() or _attempt(lambda: _type_reader(place.owner, place.hint)(None)) is None
 
 
 # ---- Patches that need no read
@@ -228,7 +242,7 @@ def _value_fits(db: _Cluster, place: _TypedPlace, value: object) -> bool:
         dump = _dump_model(read)
         if isinstance(read, (set, frozenset)):
             return sorted(map(repr, through_json(dump))) == sorted(map(repr, given))
-        pairs = [(path, leaf, _value_at(dump, path)) for path, leaf in _leaves(given, ())]
+        pairs = [(path, leaf, _value_at(dump, path)) for path, leaf in _leaves(given)]
         return all(
             # An empty object may get defaults. A Decimal in a patch has got its form already.
             form is _ABSENT or isinstance(leaf, (dict, list)) or _is_stored_alike(leaf, form, through_json)

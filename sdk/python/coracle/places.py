@@ -11,13 +11,12 @@ from decimal import Decimal
 from typing import Any, NamedTuple, Optional, get_args, get_origin
 
 from .defaults import _DeclaredField
-from .errors import _is_from_signal
-from .layouts import _ABSENT, _known_hints, _Layout, _layout_of
+from .layouts import _Layout, _known_hints, _layout_of
 from .loading import _ARRAYS, _UNIONS, _load_value, _resolve
-from .models import _SCALARS, _is_model, _key_text, _Path
+from .models import _SCALARS, _attempt, _described_fields, _is_model, _key_text
 from .patches import _field_name
+from .paths import _ABSENT, _Path
 from .preview import _is_equal
-from .unread import _described_fields
 
 
 class _TypedPlace(NamedTuple):
@@ -55,12 +54,18 @@ class _TypedPlace(NamedTuple):
     def _child_type(self, step: object) -> _TypedPlace:
         hint = self.only_type()
         if _is_model(hint):
-            return _places_of_fields(hint).get(step) or _TypedPlace(hint, Any)
+            return _places_of_fields(hint).get(step) or _TypedPlace(hint, _hint_of_extras(hint))
         origin, inner = get_origin(hint), get_args(hint)
         if inner and origin in (dict, Mapping):
             return _TypedPlace(self.owner, inner[1])
-        has_one_type = inner and origin in _ARRAYS and (origin is not tuple or ... in inner)
-        return _TypedPlace(self.owner, inner[0] if has_one_type else Any)
+        if inner and origin in _ARRAYS and (origin is not tuple or ... in inner):
+            return _TypedPlace(self.owner, inner[0])
+
+        # Each part of a tuple, a NamedTuple or a TypedDict has its own type.
+        is_typed_dict = hasattr(hint, "__total__")
+        named = _known_hints(hint) if is_typed_dict or hasattr(hint, "_fields") else {}
+        by_step = named if is_typed_dict else {str(at): each for at, each in enumerate(named.values() or inner)}
+        return _TypedPlace(self.owner, by_step.get(str(step), Any) if named or origin is tuple else Any)
 
 
 @functools.lru_cache(maxsize=1024)
@@ -75,6 +80,14 @@ def _places_of_fields(model: Any) -> dict[object, _TypedPlace]:
         hints = _known_hints(model)
     declared = [_declared_field(model, each.name, each.stored) for each in _layout_of(model).own_fields]
     return {each.stored: _TypedPlace(model, hints[each.name], each) for each in declared if each.name in hints}
+
+
+@functools.lru_cache(maxsize=1024)
+def _hint_of_extras(model: Any) -> Any:
+    """With `__pydantic_extra__: dict[str, int]`, a model of pydantic 2 gives its undeclared fields a type."""
+    if not any(choice.extras for choice in _layout_of(model).choices):
+        return Any
+    return (get_args(_known_hints(model).get("__pydantic_extra__")) or [Any])[-1]
 
 
 def _declared_field(model: Any, name: str, stored: str) -> _DeclaredField:
@@ -113,16 +126,6 @@ def _type_reader(owner: Any, hint: Any) -> Callable[[Any], object]:
         return result
 
     return read
-
-
-def _attempt(function: Callable[..., Any], *values: Any) -> Any:
-    """Returns _ABSENT if the function raises. A model's code may raise anything."""
-    try:
-        return function(*values)
-    except Exception as error:
-        if _is_from_signal(error):
-            raise
-        return _ABSENT
 
 
 def _altered_paths(model: Any, stored: Any, shown: Any) -> list[_Path]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, Optional, TypeVar, Union
 from urllib.parse import unquote
@@ -159,7 +158,7 @@ class _ModelLoader:
 def _loader(collection: object, fields: object, expand: object = None) -> Callable[[Document], Any] | None:
     has_model = _model_of(collection) is not None
     if has_model and fields is not None:
-        raise TypeError("A model would show its defaults in place of the other fields. Use db[name] with `fields`.")
+        raise TypeError("A model would show its defaults in place of the other fields. Use `into`, or db[name].")
     if expand is not None:
         return lambda row: _load_row(collection, expand, row)
     return _ModelLoader(_model_of(collection)) if has_model else None
@@ -273,12 +272,12 @@ def _list_query(
     )
     load: Callable[[Document], Any] | None
     if joining:
-        if fields is not None and into is None and joining.model:
-            raise TypeError("A model would show its defaults in place of the other fields. Use `into` with `fields`.")
-        if joining.loads_whole(query.parameters["fields"]):
+        if fields is not None:
+            joining.require_fields(query.parameters["fields"])
+        if joining.loads_plainly():
             load = _ModelLoader(joining.model) if joining.model else None
         else:
-            load = functools.partial(joining.load, fields=query.parameters["fields"])
+            load = joining.load
     else:
         load = _loader(collection, fields, expand)
     most = _optional_count("limit", limit)

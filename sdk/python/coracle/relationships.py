@@ -13,8 +13,7 @@ from typing import Any
 from .arguments import _wrong
 from .errors import Document
 from .loading import _load_document
-from .projections import _Projection
-from .sqlmodels import _JOINED_RELATIONSHIPS, _stored_column
+from .sqlmodels import _JOINED_RELATIONSHIPS, _sql_state, _stored_column
 
 _LINK_TARGET = "$target"  # No field or relationship of a class can have this name.
 
@@ -93,21 +92,24 @@ def _without_links(found: Any, parts: Document) -> Any:
     return joined[_LINK_TARGET] if _LINK_TARGET in joined else found | joined
 
 
-def _load_with_relationships(model: Any, found: Any, parts: Document, projection: _Projection) -> Any:
+def _load_with_relationships(model: Any, found: Any, parts: Document) -> Any:
     if isinstance(found, list):
-        return [_load_with_relationships(model, each, parts, projection) for each in found]
+        return [_load_with_relationships(model, each, parts) for each in found]
     if found is None:
         return None
     if _LINK_TARGET in parts:
-        parts, projection = parts[_LINK_TARGET].get("join", {}), projection.parts[_LINK_TARGET]
-    relationships = model.__mapper__.relationships
-    names = [name for name in parts if name in relationships]
-    own = {name: value for name, value in found.items() if name not in names}
-    instance = _load_document(model, own, is_partial=not projection.has_all_fields)
-    instance._sa_instance_state.info[_JOINED_RELATIONSHIPS] = names
-    for name in names:
-        related_model, part = relationships[name].mapper.class_, parts[name]
-        related = _load_with_relationships(related_model, found[name], part.get("join", {}), projection.parts[name])
+        parts = parts[_LINK_TARGET].get("join", {})
+    related_models = _related_models(model, parts)
+    instance = _load_document(model, {name: value for name, value in found.items() if name not in related_models})
+    _sql_state(instance).info[_JOINED_RELATIONSHIPS] = list(related_models)
+    for name, related_model in related_models.items():
+        related = _load_with_relationships(related_model, found[name], parts[name].get("join", {}))
         # An assignment would count as a change, and would give the other side an incomplete list.
         sys.modules["sqlalchemy.orm.attributes"].set_committed_value(instance, name, related)
     return instance
+
+
+def _related_models(model: Any, names: Iterable[str]) -> dict[str, Any]:
+    """Returns the class of each of these names that is a relationship."""
+    relationships = model.__mapper__.relationships
+    return {name: relationships[name].mapper.class_ for name in names if name in relationships}

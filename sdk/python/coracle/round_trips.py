@@ -17,10 +17,11 @@ from enum import Enum
 from typing import Any, NamedTuple, NoReturn
 
 from .errors import _is_from_signal
-from .layouts import _ABSENT, _as_input, _Layout, _layout_of
+from .layouts import _Layout, _as_input, _layout_of
 from .loading import _load_pydantic, _load_value
-from .models import _dump_model, _is_model, _key_text, _Path, _pydantic_dumps, _with_own_forms
-from .sqlmodels import _excluded_columns, _load_columns, _read_sql_table
+from .models import _dump_model, _is_model, _key_text, _pydantic_dumps, _with_own_forms
+from .paths import _ABSENT, _Path
+from .sqlmodels import _excluded_columns, _load_columns
 
 _Facts = dict[_Path, Any]  # Each value within an instance, in a form that can be compared. It is empty after an error.
 _ThroughJson = Callable[[Any], Any]  # It writes a value as the client does, and parses the text.
@@ -144,7 +145,8 @@ def _dump_and_misreads(
         form, wrong = _best_form(value, through_json, checks, is_document and value is instance)
         advice = (
             "Check its aliases, unions and validators: they get a time in UTC and to milliseconds, a Decimal as a "
-            "number, and a UUID as text. In a union with a dict, put the model first, with union_mode='left_to_right'."
+            "number, and a UUID as text. In a union, give similar classes a field with a Literal of its own, and put a "
+            "model before a dict, with union_mode='left_to_right'."
         )
         misreads.extend(_Misread(type(value), path, advice) for path in wrong)
         return form
@@ -211,11 +213,7 @@ def _best_form(instance: Any, through_json: _ThroughJson, checks: bool, is_docum
                     return instance
         return read_json(dumped)
 
-    def read(document: object) -> object:
-        """An ordinary read would refuse a value that does not fit SQLModel, or warn of such an id."""
-        if layout.sql_table:
-            return _read_sql_table(model, _as_input(layout, document))[0]
-        return _load_pydantic(model, document)
+    read = functools.partial(_load_pydantic, model)
 
     def wrong_paths(judge: _Judge, form: object) -> list[_Path]:
         return judge.wrong_paths(lambda: read(through_json(form)))
@@ -232,8 +230,8 @@ def _best_form(instance: Any, through_json: _ThroughJson, checks: bool, is_docum
     judge = _Judge(instance, through_json, read_own_json)
     if (found := judge.facts(lambda: read(stored))) == judge.given:
         return own, []
-    if not (wrong := wrong_paths(judge, own)):
-        return own, []
+    if not (wrong := wrong_paths(judge, own)):  # pydantic itself may take another member of a union.
+        return own, [path for path, cls in found.items() if _is_other_class(judge.given.get(path), cls)]
     if (form := _form_with_serializers(layout, dumped, native, functools.partial(wrong_paths, judge))) is not _ABSENT:
         return form, []
 
@@ -254,6 +252,11 @@ def _best_form(instance: Any, through_json: _ThroughJson, checks: bool, is_docum
         return own, []
     form = _form_with_serializers(layout, dumped, native, functools.partial(wrong_paths, lenient))
     return (own, wrong) if form is _ABSENT else (form, [])
+
+
+def _is_other_class(given: Any, found: Any) -> bool:
+    """pydantic reads a subclass as its declared base on purpose, and a generic class with its arguments."""
+    return _is_model(given) and _is_model(found) and not (issubclass(given, found) or issubclass(found, given))
 
 
 def _form_with_serializers(layout: _Layout, dumped: Any, native: Any, wrong_paths: Callable[[Any], object]) -> Any:

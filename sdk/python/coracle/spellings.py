@@ -10,11 +10,11 @@ from typing import Any
 
 from .conversions import _has_set_type, _is_stored_alike, _possible_places
 from .errors import Document
-from .hidden import _hidden_paths, _leaves
-from .layouts import _ABSENT, _Layout, _layout_of
-from .models import _Path
-from .places import _attempt
+from .layouts import _Layout, _layout_of
+from .models import _attempt
+from .paths import _ABSENT, _Path, _leaves
 from .round_trips import _ThroughJson
+from .unknown_fields import _unknown_paths
 
 _MILLISECOND_DIGITS = 3
 _find_fractions = re.compile(r"\.(\d*[1-9])").findall
@@ -24,7 +24,7 @@ def _with_written_spellings(
     model: Any, stored: Document, dump: Document, may_change: Callable[[_Path], bool], through_json: _ThroughJson
 ) -> Document:
     """`dump` is that of a read of `stored`. The fields that the model lacks stay, and so does a number or a time with
-    more digits than the dump has. An unchanged array stays the same object, by which hidden.py recognizes it."""
+    more digits than the dump has."""
     def visit(layout: _Layout, old: Any, new: Any, path: _Path) -> Any:
         if new is _ABSENT or path in (("id",), ("_id",)) or repr(old) == repr(new) or not may_change(path):
             return old
@@ -34,13 +34,12 @@ def _with_written_spellings(
             return {key: visit(layout.child(key), old[key], new.get(key, _ABSENT), (*path, key)) for key in old}
         if isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
             if not any(map(_has_set_type, _possible_places(model, path))):
-                elements = [visit(layout.child("*"), *pair, (*path, i)) for i, pair in enumerate(zip(old, new))]
-                return old if repr(elements) == repr(old) else elements
+                return [visit(layout.child("*"), *pair, (*path, i)) for i, pair in enumerate(zip(old, new))]
         elif _is_stored_alike(old, new, through_json):
             return old
 
         # It is a single value, or one whose parts have no fixed places, such as a set.
-        return old if any(_hidden_paths(layout, old, path)) or _loses_digits(old, through_json(new)) else new
+        return old if any(_unknown_paths(layout, old, path)) or _loses_digits(old, through_json(new)) else new
 
     return dict(visit(_layout_of(model), stored, dump, ()))
 
@@ -55,7 +54,7 @@ def _with_written_keys(layout: _Layout, stored: Document, dump: Document) -> Doc
 
 def _loses_digits(stored: Any, written: Any) -> bool:
     """A float rounds a long number, and the client cuts a time to milliseconds."""
-    old, new = ([str(value) for _, value in _leaves(each, ())] for each in (stored, written))
+    old, new = ([str(value) for _, value in _leaves(each)] for each in (stored, written))
     old_numbers, new_numbers = _numbers_among(old), _numbers_among(new)
     if old_numbers and new_numbers:
         return not old_numbers <= new_numbers

@@ -136,8 +136,10 @@ class _SqlTable:
             self._refuse(f'"{field}" cannot have ondelete="{key.ondelete}".')
             return "refuse"
         if in_session not in (None, action):
+            # A cascade would delete the rows that the program's session keeps today.
+            note = self._refuse if (in_session, action) == ("null", "cascade") else self._warn
             advice = f'To make both agree, give the relationship of {parent.__name__} passive_deletes="all".'
-            self._warn(f'"{field}" follows ondelete="{key.ondelete}", unlike SQLAlchemy\'s session. {advice}')
+            note(f'"{field}" follows ondelete="{key.ondelete}", unlike SQLAlchemy\'s session. {advice}')
         return action
 
     def _fields(self, columns: Any) -> str:

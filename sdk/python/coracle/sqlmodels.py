@@ -8,50 +8,27 @@ import functools
 import sys
 import types
 from contextlib import suppress
-from typing import Any, cast, get_args
+from typing import Any, get_args
 
-from .errors import Document, _is_from_signal, _warn_once
+from .errors import Document, _is_from_signal
 from .models import _binary_error
-from .warning_checks import _only_warning
 
 _JOINED_RELATIONSHIPS = "coracle_joined"  # Under this key, an instance's state has the names that a join has filled.
 
 
 def _is_sql_table(cls: Any) -> bool:
-    return hasattr(cls, "__sqlmodel_relationships__") and bool(getattr(cls, "model_config", {}).get("table"))
+    is_sqlmodel = "sqlmodel" in sys.modules and isinstance(cls, type(sys.modules["sqlmodel"].SQLModel))
+    return is_sqlmodel and bool(cls.model_config.get("table"))
 
 
-def _load_sql_table(model: Any, document: object, is_partial: bool) -> Any:
-    """Like any model, a table raises for a document that does not fit. But no write could correct a generated id in a
-    field for an int, and in a partly read document, a validator may only miss an unread field."""
-    instance, unfit = _read_sql_table(model, document, is_partial)
-    if unfit and unfit != ["id"] and not is_partial:
-        return _validate_sql_table(model, cast(Document, document))
-    if unfit:
-        message = 'The field "%s" of a document does not fit %s, and is read as it is. Correct the value or its type.'
-        _warn_once(message, unfit[0], model.__name__, key=(model.__name__, unfit[0]))
-    return instance
+def _sql_state(instance: object) -> Any:
+    """Returns SQLAlchemy's InstanceState, or None. Programs remove it from an instance before they pass vars() on."""
+    return sys.modules["sqlalchemy"].inspect(instance, raiseerr=False) if _is_sql_table(type(instance)) else None
 
 
-def _read_sql_table(model: Any, document: object, is_partial: bool = False) -> tuple[Any, list[str]]:
-    """Returns the instance, and the fields that are missing or do not fit."""
+def _load_sql_table(model: Any, document: object) -> Any:
     if not isinstance(document, dict):
         raise TypeError(f"The value is of the type {type(document).__name__}, but {model.__name__} needs an object.")
-    with suppress(TypeError, ValueError, AttributeError):
-        return _validate_sql_table(model, document), []
-
-    relationships = model.__sqlmodel_relationships__
-    instance = model(**{name: value for name, value in document.items() if name not in relationships})
-    unfit = [] if is_partial else [name for name in model.model_fields if name not in vars(instance)]
-    for name in [name for name in model.model_fields if name in instance.model_fields_set]:
-        try:
-            model.__pydantic_validator__.validate_assignment(instance, name, getattr(instance, name), strict=False)
-        except (TypeError, ValueError, AttributeError):  # A validator may meet a field that is not converted yet.
-            unfit.append(name)
-    return instance, unfit
-
-
-def _validate_sql_table(model: Any, document: Document) -> Any:
     return model.model_validate(_as_table_input(model, copy.deepcopy(document)), strict=False)
 
 
@@ -73,9 +50,11 @@ def _give_sql_id(instance: Any, id: object) -> None:
 
 def _is_session_row(instance: Any) -> bool:
     """A session fills a row without pydantic, which then takes all its fields for unset. make_transient() removes the
-    row's key, but not the number of its query."""
-    state = vars(instance).get("_sa_instance_state") if _is_sql_table(type(instance)) else None
-    return state is not None and (state.key is not None or state.runid is not None)
+    row's identity, but a constructor would have assigned each column."""
+    state = _sql_state(instance)
+    if state is None:
+        return False
+    return bool(state.has_identity or state.unmodified & vars(instance).keys() & type(instance).model_fields.keys())
 
 
 def _load_columns(instance: Any) -> None:
@@ -100,7 +79,7 @@ def _load_columns(instance: Any) -> None:
 
 def _as_table_input(model: Any, document: Document) -> Document:
     """SQLModel takes each relationship from an attribute of its input, and would find a method such as dict.items."""
-    names = [name for name in model.__sqlmodel_relationships__ if hasattr(dict, name)]
+    names = [name for name in model.__mapper__.relationships.keys() if hasattr(dict, name)]
     return _DictWithoutMethods(document, names) if names else document
 
 
@@ -117,9 +96,9 @@ class _DictWithoutMethods(dict[str, Any]):
 
 def _refuse_relationships(instance: Any) -> None:
     """SQLModel's session would store the related objects, and set the foreign keys. A write stores one document."""
-    model, state = type(instance), vars(instance).get("_sa_instance_state")
+    model, state = type(instance), _sql_state(instance)
     # The attribute would ask the SQL database for a relationship that is not loaded.
-    for name in (name for name in model.__sqlmodel_relationships__ if name in vars(instance)):
+    for name in (name for name in model.__mapper__.relationships.keys() if name in vars(instance)):
         value, relationship = vars(instance)[name], model.__mapper__.relationships[name]
         if state and name in state.info.get(_JOINED_RELATIONSHIPS, ()) and not state.attrs[name].history.has_changes():
             continue
@@ -131,7 +110,8 @@ def _refuse_relationships(instance: Any) -> None:
             field = _field_of_column(model, key)
             advice = f'Store its object first, and set "{field}" in its place.'
             if value is None:
-                is_lost = bool(state) and name in state.committed_state and vars(instance).get(field) is not None
+                is_assigned = bool(state and state.attrs[name].history.has_changes())
+                is_lost = is_assigned and vars(instance).get(field) is not None
                 advice = (
                     f'It is None, but "{field}" is not. To remove the link, set "{field}" to None too. To keep it, '
                     "change the instance with sqlmodel_update(), or copy it from its model_dump(): model_validate() "
@@ -205,7 +185,7 @@ def _refuse_keys(model: Any) -> None:
 
 def _sql_text(expression: object) -> str:
     """An expression may have a text only in the dialect of one database."""
-    with _only_warning():
+    with suppress(sys.modules["sqlalchemy"].exc.SQLAlchemyError):
         return str(expression)
     return "a formula"
 

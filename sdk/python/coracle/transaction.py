@@ -160,6 +160,7 @@ class _Transaction:
             return next(iter((await self._list(collection, query, part)).documents), None)
         if join is not None or into is not None:
             joining = _Joining(collection, join, None, into, self._db._time_format)
+            joining.require_fields(part.get("fields"))
             return await self._get_joined(collection, id, part, joining)
         return _load(collection, await self._get(_collection_name(collection), _name(id), part))
 
@@ -173,7 +174,7 @@ class _Transaction:
                 self._note_read(name, joining.without_added(document), part, {})
         else:
             document = await self._get(name, _name(id), part)
-        return joining.load(document, part.get("fields"))
+        return joining.load(document)
 
     def _require_unwritten(self, *names: str) -> None:
         for name in names:
@@ -266,11 +267,13 @@ class _Transaction:
         def note(row: Document) -> Any:
             if query.joining:
                 self._note_read(query.collection, query.joining.without_added(row), part, own)
-                return query.joining.load(row, part.get("fields"))
+                return query.joining.load(row)
             self._note_read(query.collection, row["document"] if query.expanded else row, part, own)
             return query.load(row) if query.load else row
 
         own: dict[str, Document] = {}
+        if query.joining and part:
+            query.joining.require_fields(part["fields"])
         if query.parameters.get("fields") is not None:
             return await self._read(query, written)
         return await self._read(query.with_parameters(**part)._replace(load=note), written, own)

@@ -25,6 +25,7 @@ class Example(NamedTuple):
     computed: set[str]  # These fields have a default in the model, but must have none in the table.
     warning: str  # a pattern; without it the declaration must not warn
     is_storable: bool
+    write_error: str  # a pattern, if only the write tells what to change
     refusal: str  # a pattern, if the model cannot be declared
 
 
@@ -32,11 +33,13 @@ EXAMPLES: dict[type, Example] = {}
 
 
 def example(
-    computed: str = "", warns: str = "", must_change: str = "", refused: str = "", **values: Any
+    computed: str = "", warns: str = "", must_change: str = "", refused: str = "", write_error: str = "", **values: Any
 ) -> Callable[[type], type]:
     """With `must_change`, the smallest instance is refused, and the declaration must have given that warning."""
     def register(model: type) -> type:
-        EXAMPLES[model] = Example(values, set(computed.split()), warns or must_change, not must_change, refused)
+        is_storable = not (must_change or write_error)
+        warning = warns or must_change
+        EXAMPLES[model] = Example(values, set(computed.split()), warning, is_storable, write_error, refused)
         return model
 
     return register
@@ -106,7 +109,7 @@ class Chat(BaseModel):
     turns: List[Dict[str, str]] = []
 
 
-@example(computed="code ends", must_change="Invitation.ends .* without a zone")
+@example(computed="code ends", write_error="ends.* an offset")
 class Invitation(BaseModel):
     code: str = Field(default_factory=secrets.token_urlsafe)
     ends: datetime = Field(default_factory=lambda: datetime.utcnow() + timedelta(days=3))

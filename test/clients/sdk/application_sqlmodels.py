@@ -82,7 +82,7 @@ class Draft(Keyed, table=True):
     edited: Optional[datetime] = Field(default_factory=datetime.now, sa_column_kwargs={"onupdate": datetime.now})
 
 
-@example(computed="began", must_change="Shift.began .* without a zone")
+@example(computed="began", write_error="began.* an offset")
 class Shift(Keyed, table=True):
     began: datetime = Field(default_factory=lambda: datetime.now(timezone.utc).replace(tzinfo=None))
 

@@ -29,7 +29,7 @@ def root_of(schema: Any) -> Any:
 @pytest.mark.filterwarnings("ignore:.*(utcnow|Pydantic serializer)")
 @pytest.mark.parametrize("model", EXAMPLES)
 def test_a_model(of: Any, plain: Any, model: Any, caplog: Any) -> None:
-    values, computed, warning, is_storable, refusal = EXAMPLES[model]
+    values, computed, warning, is_storable, write_error, refusal = EXAMPLES[model]
     if refusal:
         with pytest.raises(ValueError, match=refusal):
             json_schema(model)
@@ -48,7 +48,7 @@ def test_a_model(of: Any, plain: Any, model: Any, caplog: Any) -> None:
 
     instance = model(**values)
     if not is_storable:
-        with pytest.raises((CoracleError, TypeError, ValueError)):
+        with pytest.raises((CoracleError, TypeError, ValueError), match=write_error or None):
             of(model).add(instance)
         return
     assert isinstance(of(model).add(instance), model)

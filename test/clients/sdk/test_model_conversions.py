@@ -6,7 +6,7 @@ import math
 from dataclasses import dataclass
 from datetime import datetime
 from decimal import Decimal
-from typing import Any, Optional, Union
+from typing import Any, NamedTuple, Optional, Union
 from uuid import UUID
 
 import pydantic
@@ -14,6 +14,7 @@ import pytest
 from pydantic import BaseModel, Field
 from test_model_faults import db, needs_pydantic_2, of, plain  # noqa: F401
 from test_random_model_writes import PATCHES, in_transaction
+from typing_extensions import TypedDict
 
 from coracle import AsyncCoracle, CoracleError, increment
 
@@ -29,6 +30,14 @@ class Gift(BaseModel):
     giver: str
 
 
+class Size(TypedDict):
+    width: int
+
+
+class Span(NamedTuple):
+    days: int
+
+
 class Sale(BaseModel):
     id: Optional[str] = None
     price: Decimal = Decimal(0)
@@ -39,6 +48,9 @@ class Sale(BaseModel):
     paid: Union[Fee, Gift, None] = None
     at: Optional[datetime] = None
     link: Optional[UUID] = None
+    pair: Optional[tuple[int, bool]] = None
+    size: Optional[Size] = None
+    span: Optional[Span] = None
 
 
 class CheckedSale(Sale):
@@ -66,7 +78,7 @@ WRITES = {
 VALUES = [
     ("price", "0.3"), ("n", 4.0), ("sizes", [True, 4.0, "5"]), ("seats", ["2", 2]), ("either", True),
     ("either", [4.0]), ("paid", {"fee": "0.3"}), ("at", "2026-06-01T12:00:00+02:00"),
-    ("link", "A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11"),
+    ("link", "A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11"), ("pair", ["1", 1]), ("size", {"width": "2"}), ("span", ["3"]),
 ]
 
 
@@ -102,12 +114,25 @@ def test_a_strict_field_refuses_another_type(db: Any, of: Any, plain: Any) -> No
     class StrictField(Sale):
         n: pydantic.StrictInt = 0
 
-    for model in (Strict, StrictField):
+    @pydantic.dataclasses.dataclass(config={"strict": True})
+    class Part:
+        n: int
+
+    class StrictPart(Sale):
+        part: Optional[Part] = None
+
+    for model, field, value in [
+        (Strict, "n", "5"), (StrictField, "n", "5"), (Strict, "pair", ["1", True]), (Strict, "span", ["3"]),
+        (StrictPart, "part", {"n": "5"}),
+    ]:
         for name, write in WRITES.items():
             plain.put("a", {})
-            with pytest.raises((ValueError, CoracleError), match='"n" of Strict.* is strict'):
-                write(db, of(model), {"n": "5"})
-            assert "n" not in (plain.get("a") or {}), name
+            with pytest.raises((ValueError, CoracleError), match=f'"{field}.*" of Strict.* is strict'):
+                write(db, of(model), {field: value})
+            assert field not in (plain.get("a") or {}), name
+
+    plain.put("a", {"n": "5"})  # A stored value does not stop the writes of others.
+    assert of(Strict).patch("a", {"price": "0.3", "at": "2026-06-01T12:00:00+02:00"}).n == 5
     assert of(Strict).put("a", {"price": "0.3", "at": "2026-06-01T12:00:00Z"}).price == Decimal("0.3")
 
 

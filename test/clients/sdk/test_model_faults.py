@@ -33,6 +33,11 @@ BY_NAME = {"populate_by_name" if IS_NEW else "allow_population_by_field_name": T
 before_validation = pydantic.model_validator(mode="before") if IS_NEW else pydantic.root_validator(pre=True)
 
 
+def needs_pydantic(*version):
+    is_older = tuple(map(int, pydantic.VERSION.split(".")[:2])) < version
+    return pytest.mark.skipif(is_older, reason=f"it needs pydantic {version}")
+
+
 @pytest.fixture
 def db(cluster):
     errors._given_warnings.clear()
@@ -315,7 +320,7 @@ def test_a_value_that_follows_a_rounded_time_needs_a_rule(of, plain):
     assert summary == plain.first({})["summary"] == "2026-03-01, 0:00:09.531000, 19.9 EUR"
 
 
-@pytest.mark.skipif(tuple(map(int, pydantic.VERSION.split(".")[:2])) < (2, 12), reason="it needs pydantic 2.12")
+@needs_pydantic(2, 12)
 def test_the_forms_of_newer_options(of, plain):
     class Job(BaseModel, ser_json_temporal="milliseconds"):
         timeout: timedelta
@@ -448,6 +453,19 @@ def test_a_typed_dict_takes_only_values_with_its_keys(of, payment):
 
 
 @needs_pydantic_2
+def test_an_instance_that_pydantic_reads_as_another_class_is_refused(of, plain):
+    class Tokens(BaseModel):
+        cents: int
+
+    class Bill(BaseModel):
+        payment: Union[Coins, Tokens]
+
+    with pytest.raises(ValueError, match='"payment" of Bill would not be read back.* a Literal of its own'):
+        of(Bill).add(Bill(payment=Tokens(cents=9)))
+    assert plain.count() == 0
+
+
+@needs_pydantic_2
 def test_a_tie_in_such_a_union_is_read_once_and_from_a_dict(of, plain):
     """Version 0.5.0 read it so, and from JSON pydantic may take the other class."""
     reads = []
@@ -569,7 +587,7 @@ def test_a_merging_import_replaces_a_member_of_a_union_and_keeps_the_rest(of, pl
     assert of(Account).get("a") == changed(given, token="x", high=5, credit=9, status="closed")
 
 
-@needs_pydantic_2
+@needs_pydantic(2, 10)
 def test_a_merging_import_leaves_computed_defaults_alone(of, plain):
     class Post(BaseModel):
         id: str

@@ -164,14 +164,15 @@ CONTACTS = [{"name": "Bob", "phone": "1"}, {"name": "Ada", "phone": "2"}, {"name
 
 
 @pytest.mark.parametrize("change, phones", [
-    pytest.param(lambda old: [*old, setting(phone="4")(Contact("Cy", ""))], "1 2 3 4", id="append"),
-    pytest.param(lambda old: [setting(phone="4")(Contact("Ada", "")), *old], "4 1 2 3", id="insert"),
-    pytest.param(lambda old: [old[0], old[2]], "1 3", id="remove"),
-    pytest.param(lambda old: old[::-1], "3 2 1", id="reverse"),
-    pytest.param(lambda old: [old[0], old[2], old[1]], "1 3 2", id="no_visible_change"),
-    pytest.param(lambda old: [setting(name="Cy")(old[1])], "2", id="rename"),
-    pytest.param(lambda old: [setting(phone="4")(old[0]), old[1]], "4 2", id="assign"),
-    pytest.param(lambda old: [replace(each) for each in old[1:]], "2 3", id="copies"),
+    pytest.param(lambda old: [old[0], setting(name="Cy")(old[1]), old[2]], "1 2 3", id="rename"),
+    pytest.param(lambda old: [setting(phone="4")(old[0]), *old[1:]], "4 2 3", id="assign"),
+    pytest.param(lambda old: [replace(each) for each in old], "1 2 3", id="copies"),
+    pytest.param(lambda old: [setting(phone="4")(Contact("Cy", ""))], "4", id="no_mask_stays"),
+    pytest.param(lambda old: [*old, setting(phone="4")(Contact("Cy", ""))], None, id="append"),
+    pytest.param(lambda old: [setting(phone="4")(Contact("Ada", "")), *old], None, id="insert"),
+    pytest.param(lambda old: [old[0], old[2]], None, id="remove"),
+    pytest.param(lambda old: old[::-1], None, id="reverse"),
+    pytest.param(lambda old: [old[0], old[2], old[1]], None, id="no_visible_change"),
     pytest.param(lambda old: [replace(old[0]), replace(old[2])], None, id="ambiguous_copy"),
     pytest.param(lambda old: [Contact("Cy", ""), *old[1:]], None, id="replace"),
 ])
@@ -180,7 +181,7 @@ def test_elements_keep_their_own_values(of, plain, change, phones):
     with suppress(ValueError):
         of(Team).update("a", lambda team: Team(change(team.contacts)))
     assert plain.get("a")["contacts"] == CONTACTS
-    with nullcontext() if phones else pytest.raises(ValueError, match="with its mask"):
+    with nullcontext() if phones else pytest.raises(ValueError, match="with its mask.* without its model"):
         of(Team, masked="contacts.*.phone").update("a", lambda team: Team(change(team.contacts)))
     assert [each["phone"] for each in plain.get("a")["contacts"]] == (phones or "1 2 3").split()
 
@@ -210,8 +211,9 @@ def test_a_long_array_needs_no_more_reads(of: Any, plain: Any) -> None:
 
     for copies in (1, 100):
         plain.put("a", {"contacts": CONTACTS * copies})
-        of(Counted, masked="contacts.*.phone").update("a", lambda team: Counted(team.contacts[1:]))
-        assert plain.get("a")["contacts"] == (CONTACTS * copies)[1:]
+        teams = of(Counted, masked="contacts.*.phone")
+        teams.update("a", lambda team: setting(name="Cy")(team.contacts[0]) and team)
+        assert plain.get("a")["contacts"] == [{**CONTACTS[0], "name": "Cy"}, *(CONTACTS * copies)[1:]]
     assert sum(size > 3 for size in sizes) <= len(sizes) / 2
 
 
@@ -251,27 +253,26 @@ class Office:
     desks: dict[str, Contact]
 
 
-@pytest.mark.parametrize("move, phones", [
-    pytest.param(lambda it: it.away.append(it.present.pop(0)), "1 2 4 3 5", id="array"),
-    pytest.param(lambda it: it.desks.update(door=it.desks.pop("window")), "1 2 3 4 5", id="key"),
-    pytest.param(lambda it: setting(deputy=it.head)(it), "1 1 3 4 5", id="field"),
-    pytest.param(lambda it: setting(head=it.deputy, deputy=it.head)(it), "2 1 3 4 5", id="swap"),
-    pytest.param(lambda it: setting(away=it.present, present=[])(it), "1 2 3 4 5", id="whole"),
-    pytest.param(lambda it: setting(head=it.present.pop())(it), "4 2 3 5", id="promotion"),
+@pytest.mark.parametrize("move", [
+    pytest.param(lambda it: it.away.append(it.present.pop(0)), id="array"),
+    pytest.param(lambda it: it.desks.update(door=it.desks.pop("window")), id="key"),
+    pytest.param(lambda it: setting(deputy=it.head)(it), id="field"),
+    pytest.param(lambda it: setting(head=it.deputy, deputy=it.head)(it), id="swap"),
+    pytest.param(lambda it: setting(away=it.present, present=[])(it), id="whole"),
+    pytest.param(lambda it: setting(head=it.present.pop())(it), id="promotion"),
 ])
-@pytest.mark.parametrize("names", ["ABCDE", "AAAAA"])
-def test_a_hidden_value_moves_with_its_object(of: Any, plain: Any, move: Any, phones: str, names: str) -> None:
+@pytest.mark.parametrize("write, names", [("update", "ABCDE"), ("update", "AAAAA"), ("put", "ABCDE")])
+def test_a_mask_does_not_move(of: Any, plain: Any, move: Any, write: str, names: str) -> None:
     def change(office: Office) -> Office:
         move(office)
         return office
 
     head, deputy, *present, seated = [{"name": name, "phone": str(i)} for i, name in enumerate(names, 1)]
-    plain.put("a", {"head": head, "deputy": deputy, "present": present, "away": [], "desks": {"window": seated}})
-    places = ["head", "deputy", "present.*", "away.*", "desks.*"]
-    of(Office, masked=[f"{place}.phone" for place in places]).update("a", change)
-    stored = plain.get("a")
-    contacts = [stored["head"], stored["deputy"], *stored["present"], *stored["away"], *stored["desks"].values()]
-    assert [each["phone"] for each in contacts] == phones.split()
+    old = plain.put("a", {"head": head, "deputy": deputy, "present": present, "away": [], "desks": {"window": seated}})
+    offices = of(Office, masked=[f"{place}.phone" for place in ["head", "deputy", "present.*", "away.*", "desks.*"]])
+    with pytest.raises(ValueError, match="with its mask"):
+        offices.update("a", change) if write == "update" else offices.put("a", change(offices.get("a")))
+    assert plain.get("a") == old
 
 
 def test_an_array_of_masks_is_not_stored(of: Any, plain: Any) -> None:

@@ -44,9 +44,9 @@ def test_all_reads(cluster: Any, name: str, cards: Any, client: Any, run: Any) -
     db = client(cluster.followers[0].url)
     boards = db.collection(name, model=Board)
     early = {"many": cards, "by": "board", "filter": {"due": lt(date(2026, 3, 3))}}
-    has, join = {"$has": early}, {"cards": {**early, "sort": ["-due"], "limit": 1, "fields": ["due"]}}
-    as_dict = {"id": 1, "title": "b", "cards": [{"due": "2026-03-02"}]}
-    for into, expected in ((None, as_dict), (FullBoard, FullBoard("b", [Card(due=date(2026, 3, 2))]))):
+    has, join = {"$has": early}, {"cards": {**early, "sort": ["-due"], "limit": 1, "fields": ["due", "board"]}}
+    as_dict = {"id": 1, "title": "b", "cards": [{"due": "2026-03-02", "board": 1}]}
+    for into, expected in ((None, as_dict), (FullBoard, FullBoard("b", [Card(due=date(2026, 3, 2), board=1)]))):
         options = {"join": join, "into": into}
         one, page = run(db.read(lambda view: (view.get(boards, 1, **options), view.page(boards, has, **options))))
         assert [expected] * 10 == [

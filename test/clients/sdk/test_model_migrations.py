@@ -40,29 +40,51 @@ def root_validator(method: Any) -> Any:
     return pydantic.root_validator(pre=True, allow_reuse=True)(method)
 
 
-@pytest.mark.filterwarnings("ignore:.*(root_validator|allow_reuse)")
-@pytest.mark.parametrize("validator", [before_validation, root_validator])
-def test_no_default_hides_another_value(of: Any, plain: Any, validator: Any) -> None:
+def test_no_default_hides_another_name(of: Any, plain: Any) -> None:
     class Lamp(BaseModel, extra="allow", **BY_NAME):
         is_on: bool = Field(True, alias="isOn")
         max_watts: Optional[int] = Field(..., alias="maxWatts")
-        label: str = "none"
         roles: Optional[List[str]] = Field(default_factory=lambda: ["user"])
         size: int = 1
-        room: Optional[str] = None
 
-        @validator
-        def derive(cls, values: Any) -> Any:
-            return {"label": values["room"], **values}
-
-    stored = plain.put("a", {"is_on": False, "max_watts": 9, "room": "hall"})
+    stored = plain.put("a", {"is_on": False, "max_watts": 9})
     with pytest.raises(ValueError, match="Lamp.max_watts would get null.* Lamp.roles is Optional"):
         fill(plain, Lamp)
     required = create_model("Required", __base__=Lamp, max_watts=(int, Field(..., alias="maxWatts")), roles=(list, []))
     with pytest.raises(CoracleError, match="lack /"):
         fill(plain, required)
-    assert set(json_schema(required)["required"]) & {"isOn", "label", "room"} == {"isOn", "label"}
+    assert set(json_schema(required)["required"]) == {"isOn", "maxWatts"}
     assert plain.get("a") == stored
+
+
+@pytest.mark.filterwarnings("ignore:.*(root_validator|allow_reuse)")
+@pytest.mark.parametrize("validator", [before_validation, root_validator])
+def test_no_default_hides_the_value_of_a_validator(of: Any, plain: Any, validator: Any) -> None:
+    class Fields(BaseModel):
+        label: str
+        size: int = 1
+        room: Optional[str] = None
+
+    derived = "label"  # No reading of the validator's code could find this name.
+
+    class Lamp(Fields):
+        label: str = "none"
+
+        @validator
+        def derive(cls, values: Any) -> Any:
+            return {derived: values["room"], **values}
+
+    stored = plain.put("a", {"room": "hall"})
+    for model in (Lamp, create_model("House", lamp=(Lamp, ...))):
+        with pytest.raises(ValueError, match="of Lamp may fill Lamp.label, Lamp.size, Lamp.room .* from a base class"):
+            fill(plain, model)
+    with pytest.raises(CoracleError, match="lack /label"):
+        fill(plain, Fields)
+    assert plain.get("a") == stored
+
+    of(Lamp).update("a", lambda same: same)
+    assert not fill(plain, Fields) and plain.get("a") == {"id": "a", "room": "hall", "label": "hall", "size": 1}
+    assert of(Lamp).add({"room": "attic"}).label == "attic"
 
 
 @needs_pydantic_2
@@ -137,6 +159,8 @@ def test_an_old_model_keeps_new_fields_in_arrays(of: Any, plain: Any) -> None:
     with pytest.raises(ValueError, match='may lose the stored "lines.*.tax"'):
         taxes_after(lambda order: old(lines=[changed(order.lines[0], sku="c"), order.lines[1]]))
     assert plain.get("a")["lines"][0] == {"sku": "a", "tax": 19}
+    with pytest.raises(ValueError, match='may lose the stored "lines.*.tax"'):
+        taxes_after(lambda order: old(lines=order.lines[1:], returned=[changed(order.lines[0])]))
 
 
 def test_a_write_either_succeeds_or_stores_nothing(db: Any, of: Any, plain: Any) -> None:

@@ -1,7 +1,7 @@
 """Goal: a patch changes the document as its model shows it, and stores values that filters find."""
 
 from dataclasses import dataclass, field
-from typing import Optional
+from typing import Literal, Optional
 
 import pydantic
 import pytest
@@ -10,7 +10,7 @@ from test_model_faults import db, needs_pydantic_2, of, plain  # noqa: F401
 from test_model_validators import WRITES
 from test_random_model_writes import PATCHES
 
-from coracle import Coracle, exclude, include, increment
+from coracle import Coracle, exclude, include, increment, json_patch
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -100,15 +100,61 @@ def test_exclude_does_not_miss_an_element_in_silence(of, plain):
 @needs_pydantic_2
 @pytest.mark.parametrize("write", PATCHES)
 @pytest.mark.parametrize("names", [("old", "n"), ("n", "old"), ("old",)])
-@pytest.mark.parametrize("change, right", [(7, 7), (increment(), 6), (None, 0)])
+@pytest.mark.parametrize("change, right", [(7, 7), (increment(), 6), ("remove", 0)])
 def test_a_patch_changes_the_name_that_the_model_reads(db, of, plain, write, names, change, right):
     class Counter(BaseModel):
         id: Optional[str] = None
         n: int = Field(0, validation_alias=pydantic.AliasChoices(*names))
 
     plain.put("a", {"old": 5})
-    PATCHES[write](db, of(Counter), {"n": change})
+    changes = json_patch([{"op": "remove", "path": "/n"}]) if change == "remove" else {"n": change}
+    PATCHES[write](db, of(Counter), changes)
     assert of(Counter).get("a").n == plain.get("a")["n"] == right
+
+
+NONE_WRITES = {
+    **PATCHES, "merge": lambda db, to, changes: to.add_all([{"id": "a", **changes}], existing="merge"),
+    "upsert_all": lambda db, to, changes: to.upsert_all([{"id": "a"}], by="id", update=changes),
+}
+
+
+@pytest.mark.parametrize("write", NONE_WRITES)
+@pytest.mark.parametrize("is_table", [False, True])
+@pytest.mark.parametrize("model, changes, name", [
+    (Account, {"active": None}, "active"), (CheckedAccount, {"credits": 1, "active": None}, "active"),
+    (Account, {"limits": {"seats": None}}, "limits.seats"), (Member, {"tags": None}, "tags"),
+])
+def test_none_does_not_bring_a_default_back(db, of, plain, write, is_table, model, changes, name):
+    if is_table:
+        plain.schema(CheckedAccount, table=True, existing="fill")
+    stored = plain.put("a", {"active": False, "tags": [], "limits": {"seats": 9}})
+    with pytest.raises(ValueError, match=f'None for "{name}", which {model.__name__} does not allow'):
+        NONE_WRITES[write](db, of(model), changes)
+    assert plain.get("a") == stored
+
+
+@needs_pydantic_2
+def test_none_is_stored_in_a_literal_that_has_it(of, plain):
+    class Lamp(BaseModel):
+        colour: Literal["red", None] = "red"
+
+    assert of(Lamp).patch("a", {"colour": None}, create=True).colour is None and plain.get("a")["colour"] is None
+
+
+@needs_pydantic_2
+@pytest.mark.parametrize("write", PATCHES)
+def test_extra_fields_have_their_type(db, of, plain, write):
+    class Scores(BaseModel, extra="allow"):
+        __pydantic_extra__: dict[str, int]
+        id: str
+
+    stored = plain.put("a", {"ada": 1})
+    for wrong in ("many", increment(0.5), [1]):
+        with pytest.raises(pydantic.ValidationError):
+            PATCHES[write](db, of(Scores), {"ada": wrong})
+        assert plain.get("a") == stored
+    PATCHES[write](db, of(Scores), {"bo": "5", "ada": None})
+    assert plain.get("a") == {"id": "a", "bo": 5}
 
 
 def test_the_error_after_a_stored_patch_says_so(of, plain):

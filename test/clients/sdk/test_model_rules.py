@@ -170,10 +170,12 @@ def test_a_mask_comes_and_goes(db: Any, plain: Any, kind: str, library: str, wri
 
 @pytest.mark.parametrize("masked", ["contacts.*.phone", "contacts"])
 @pytest.mark.parametrize("write, change, phones", [
-    ("update", lambda old: [old[0], old[2], old[1]], "1 3 2"),
-    ("update", lambda old: [setting(name="Cy")(old[2]), setting(phone="4")(old[0])], "3 4"),
+    ("update", lambda old: [setting(phone="4")(old[0]), old[1], setting(name="Cy")(old[2])], "4 2 3"),
+    ("update", lambda old: [old[0], old[2], old[1]], None),
+    ("update", lambda old: [setting(name="Cy")(old[2]), setting(phone="4")(old[0])], None),
     ("update", lambda old: [replace(old[0], name="Cy"), *old[1:]], None),
-    ("put", lambda old: [*old[1:], setting(phone="4")(Contact("Cy", ""))], "2 3 4"),
+    ("put", lambda old: [*old[1:], setting(phone="4")(Contact("Cy", ""))], None),
+    ("put", lambda old: [setting(phone="4")(old[0]), *old[1:]], "4 2 3"),
     ("put", lambda old: [setting(name="Cy")(old[0]), *old[1:]], None),
     ("put", lambda old: old[:2], None),
 ])
@@ -186,6 +188,8 @@ def test_an_element_keeps_its_value_or_the_write_fails(
         CHANGES[write](db, teams, lambda team: Team(change(team.contacts)))
     except ValueError as error:
         assert phones is None and '"contacts.*.phone" with its mask' in str(error)
+    else:
+        assert phones
     assert [each["phone"] for each in plain.get("a")["contacts"]] == (phones or "1 2 3").split()
     assert not caplog.messages
 
@@ -220,36 +224,40 @@ both_libraries = pytest.mark.parametrize("library", ["dataclass", "pydantic"])
 
 @both_libraries
 @pytest.mark.parametrize("write", CHANGES)
-def test_a_moved_object_keeps_its_value(db: Any, plain: Any, library: str, write: str) -> None:
+def test_a_moved_object_is_refused(db: Any, plain: Any, library: str, write: str) -> None:
     models = wallets(db, plain, library, lambda number: "xx" + number[-2:])
     old = {"main": card("1111"), "spare": [card("2222")]}
     for name, move in MOVES.items():
         plain.put("a", old)
-        CHANGES[write](db, models, moving(move))
+        with pytest.raises(ValueError, match="with its mask.* without its model"):
+            CHANGES[write](db, models, moving(move))
+        assert plain.get("a") == {"id": "a", **old}, name
+
+        plain.update("a", lambda stored: move(stored["main"], stored["spare"]))
         assert plain.get("a") == {"id": "a", **move(**old)}, name
 
 
 @pytest.mark.parametrize("write", ["update", "put"])
 @pytest.mark.parametrize("kind", ALTERATIONS)
-def test_every_kind_of_mask_is_copied(db: Any, plain: Any, kind: str, write: str) -> None:
+def test_no_kind_of_mask_is_copied(db: Any, plain: Any, kind: str, write: str) -> None:
     value, alter = ALTERATIONS[kind]
     plain.put("a", {"main": card(value), "spare": []})
     models = wallets(db, plain, "dataclass", alter)
-    CHANGES[write](db, models, moving(MOVES["copy"]))
-    assert plain.get("a") == {"id": "a", "main": card(value), "spare": [card(value)]}
+    with pytest.raises(ValueError, match="with its mask"):
+        CHANGES[write](db, models, moving(MOVES["copy"]))
+    assert plain.get("a") == {"id": "a", "main": card(value), "spare": []}
 
 
 @both_libraries
 @pytest.mark.parametrize("move, n", [("to_field", 1), ("to_field", 2), ("to_array", 1), ("swap", 2), ("share", 2)])
-def test_only_update_tells_equal_masks_apart(db: Any, plain: Any, library: str, move: str, n: int) -> None:
+def test_equal_masks_do_not_move(db: Any, plain: Any, library: str, move: str, n: int) -> None:
     models = wallets(db, plain, library, lambda _: "hidden")
     old = {"main": card("1111"), "spare": [card("2222", n)]}
     plain.put("a", old)
-    for write in CHANGES.keys() - {"update"}:
-        with pytest.raises(ValueError, match="cannot tell which value"):
+    for write in CHANGES:
+        with pytest.raises(ValueError, match="with its mask"):
             CHANGES[write](db, models, moving(MOVES[move]))
-    models.update("a", moving(MOVES[move]))
-    assert plain.get("a") == {"id": "a", **MOVES[move](**old)}
+    assert plain.get("a") == {"id": "a", **old}
 
 
 @pytest.mark.parametrize("kind", ["constant", "cleared", "hash", "cap", "shortened"])
@@ -257,13 +265,13 @@ def test_a_new_object_does_not_get_the_value_of_another(db: Any, plain: Any, kin
     value, alter = ALTERATIONS[kind]
     old = plain.put("a", {"main": card(value), "spare": []})
     change = moving(lambda main, _: {"main": None, "spare": [replace(main, n=2)]})
-    with pytest.raises(ValueError, match="cannot tell which value"):
+    with pytest.raises(ValueError, match="with its mask"):
         wallets(db, plain, "dataclass", alter).update("a", change)
     assert plain.get("a") == old
 
 
 @pytest.mark.parametrize("write", ["update", "put"])
-def test_a_text_moves_without_an_object(db: Any, plain: Any, write: str) -> None:
+def test_a_text_does_not_move_without_an_object(db: Any, plain: Any, write: str) -> None:
     @dataclass
     class Numbers:
         main: str
@@ -273,8 +281,9 @@ def test_a_text_moves_without_an_object(db: Any, plain: Any, write: str) -> None
             self.main, self.spare = self.main[-2:], [each[-2:] for each in self.spare]
 
     plain.put("a", {"main": "1111", "spare": ["2222"]})
-    CHANGES[write](db, db.collection(plain.name, model=Numbers, masked=["main", "spare"]), moving(MOVES["swap"]))
-    assert plain.get("a") == {"id": "a", "main": "2222", "spare": ["1111"]}
+    with pytest.raises(ValueError, match="with its mask"):
+        CHANGES[write](db, db.collection(plain.name, model=Numbers, masked=["main", "spare"]), moving(MOVES["swap"]))
+    assert plain.get("a") == {"id": "a", "main": "1111", "spare": ["2222"]}
 
 
 def test_an_element_of_a_sorted_array_cannot_be_followed(db: Any, plain: Any) -> None:
@@ -289,7 +298,7 @@ def test_an_element_of_a_sorted_array_cannot_be_followed(db: Any, plain: Any) ->
     old = plain.put("a", {"main": None, "spare": CONTACTS[:2]})
     models = db.collection(plain.name, model=Sorted, masked=["main.phone", "spare.*.phone"])
     models.update("a", lambda same: same)
-    with pytest.raises(ValueError, match="cannot tell which value"):
+    with pytest.raises(ValueError, match="with its mask"):
         models.update("a", moving(MOVES["to_field"]))
     assert plain.get("a") == old
 

@@ -3,7 +3,8 @@ and has lost no hidden value.
 
 Method: each seed makes a model with some validators, aliases and excluded fields, and a collection with some of the
 rules that it needs. The stored document also has fields that the model lacks. Each call then makes a random change.
-The test works out the right document by itself. A collection with all its rules must take every valid change.
+The test works out the right document by itself. A collection with all its rules must take every valid change,
+unless that moves or removes masks.
 
 CORACLE_MODELS=2000 tries that many models of each library, and CORACLE_MODELS=17,40 only those with these seeds."""
 
@@ -215,7 +216,8 @@ def prepare(case, call):
     if case.is_plain and call not in ("update", "merge"):  # These calls replace the document of a plain model.
         del meant["secret"], meant["newer"]
         meant["lines"] = [{"n": line["n"], "code": line["code"]} for line in meant["lines"]]
-    return lambda instance: case.edited(instance, changes, move), meant
+    moves_masks = "line mask" in case.features and move([1, 2]) != [1, 2]
+    return lambda instance: case.edited(instance, changes, move), None if moves_masks else meant
 
 
 def values_of(instance):

@@ -152,7 +152,7 @@ def test_the_model_of_the_parent_checks_its_paths(cluster: Any, name: str, clien
     assert run(invoices.count({"c.fullName": "Ada"}, join=join)) == 1
     assert run(invoices.get(1, compute=twice)) == {"id": 1, "to": 1, "total": 2, "twice": 4}
     assert run(invoices.get(1, compute=twice, into=DoubledInvoice)) == DoubledInvoice(2, 1, 4)
-    assert run(invoices.first({}, compute=twice, fields="total", into=DoubledInvoice)).twice == 4
+    assert run(invoices.first({}, compute=twice, fields="total,to", into=DoubledInvoice)).twice == 4
     for call in (
         lambda: invoices.count({"c.full_name": "Ada"}, join=join),
         lambda: invoices.count({"total": ne_field("c.full_name")}, join=join),

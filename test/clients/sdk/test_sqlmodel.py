@@ -49,16 +49,15 @@ def test_a_relationship_may_be_named_like_a_method_of_dict(of: Any, plain: Any, 
     assert not caplog.messages
 
 
-def test_only_an_id_that_does_not_fit_is_read_as_it_is(of: Any, plain: Any, tables: Any, caplog: Any) -> None:
+def test_a_value_that_does_not_fit_is_not_read(of: Any, plain: Any, tables: Any) -> None:
     Bill, Line = tables
     with pytest.raises(ValueError, match="A generated id is a string"):
         of(Line).add(Line())
-    line = of(Line).get(plain.add({})["id"])
-    assert line.day == DAY and '"id" of a document does not fit Line' in caplog.text
+    with pytest.raises(pydantic.ValidationError, match="id"):
+        of(Line).get(plain.add({})["id"])
     plain.put("a", {**STORED, "day": "soon"})
     with pytest.raises(pydantic.ValidationError, match="day"):
         of(Bill).get("a")
-    assert of(Line).update(line.id, lambda old: setattr(old, "bill_id", "a") or old).bill_id == "a"
     plain.put("b", {"day": "2026-03-01"})
     with pytest.raises(pydantic.ValidationError, match="total"):
         of(Bill).get("b")

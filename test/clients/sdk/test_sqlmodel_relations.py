@@ -171,3 +171,21 @@ def test_a_relationship_with_a_condition_does_not_delete_all_children() -> None:
 
     with pytest.raises(ValueError, match="cannot follow Author.drafts"):
         declarations(Author, Post)
+
+
+def test_a_cascade_does_not_delete_what_a_session_keeps() -> None:
+    def declare(**options: Any) -> Any:
+        class Other(SQLModel, registry=registry()):
+            id: int = Field(primary_key=True)
+
+        class Post(Other, table=True):
+            author_id: Optional[int] = Field(default=None, foreign_key="author.id", ondelete="CASCADE")
+
+        class Author(Other, table=True):
+            posts: list[Post] = Relationship(**options)
+
+        return declarations(Author, Post)["collections"]["post"]["references"]["author_id"]["on_delete"]
+
+    with pytest.raises(ValueError, match='passive_deletes="all"'):
+        declare()
+    assert declare(passive_deletes="all") == declare(cascade_delete=True) == "cascade"
