@@ -40,8 +40,8 @@ export class Coracle {
   token: ClientOptions['token'];
   /** Takes the types from a zod model. `add`, `addAll` and `put` fill its defaults, and `z.date()` is read as a Date.
    *  Groups, changes, live lists and joined documents have Dates too. `z.bigint()` is read as a bigint, and
-   *  `z.number()` as a number unless that would change its digits. A patch leaves defaults to the table, and so does a
-   *  merging `addAll` for a document with an id.
+   *  `z.number()` as a number. A longer fraction is rounded, but keeps its stored digits when you write it back. A
+   *  patch leaves defaults to the table, and so does a merging `addAll` for a document with an id.
    *
    *  Each write runs the model's checks, refinements and normalizations, but no transform and no `catch`. If the
    *  result would not fit, it throws `schema_violated`, and writes nothing. `update` keeps the stored fields that the
@@ -378,8 +378,8 @@ export interface Collection<T, Read = T> {
    *  throws `documents_violate_schema`, whose `problem` is a `SchemaCheck`.
    *  - Pass a zod model itself. `z.toJSONSchema()` loses the flags of regular expressions, and writes a computed
    *    default like a constant. To tell the two apart, this call runs each default's function many times.
-   *  - The models of drizzle-zod lack their columns' defaults. Repeat them with `extend`, as in
-   *    `createSelectSchema(posts).omit({id: true}).extend({likes: z.int().default(0), created: createdAt(z.date())})`.
+   *  - The models of drizzle-zod lack their columns' defaults. Repeat them with `extend`, with `null` for a column
+   *    that has none, as in `Row.extend({likes: Row.shape.likes.default(0), title: Row.shape.title.default(null)})`.
    *  - Somebody else's schema may have defaults that its documents never meant. Declare it with `strict` in place of
    *    `table`, and do not use it as the collection's `model`. */
   schema(schema: JsonSchema | StandardJsonSchema, options?: SchemaOptions): Promise<SchemaCheck>;

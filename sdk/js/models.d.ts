@@ -70,7 +70,14 @@ export type Written<M> = M extends { _zod: { def: infer Def; output: infer Outpu
     : Output
   : never;
 type IfUnknown<V> = unknown extends V ? unknown : never;
-type MayLack<M> = M extends { _zod: { optin: string } } ? true
+type IsOptional<M> = M extends { _zod: { def: infer Def } }
+  ? Def extends { type: 'optional' | 'default' | 'prefault' | 'catch' } ? true
+    : Def extends { type: 'nonoptional' } ? false
+    : Def extends { innerType: infer Inner } | { in: infer Inner } | { getter: () => infer Inner } ? IsOptional<Inner>
+    : Def extends { options: readonly (infer Option)[] } ? IsOptional<Option>
+    : false
+  : false;
+type MayLack<M> = true extends IsOptional<M> ? true
   : M extends Model<infer Output> ? (unknown extends Output ? false : null extends Output ? true : false)
   : false;
 type WrittenFields<Shape> = Flat<

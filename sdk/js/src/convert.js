@@ -2,11 +2,13 @@
 // fields.
 
 import { examineDefault, withoutComputedDefaults } from './defaults.js';
+import { requireColumnDefaults } from './drizzle.js';
 import { copyOfPlainData, parse, stringify } from './json.js';
 import { FLAG, check, checkOptions, isOn, isPlainObject, localOptionsOf } from './options.js';
 import { correctZodPatterns } from './patterns.js';
 import {
-  childSchema, fieldNames, hasDefault, layersOf, metaOf, namesNull, rulesOf, unwrapped, withDefaults,
+  childSchema, fieldNames, hasDefault, layersOf, mayStayAbsent, metaOf, namesNull, rulesOf, unsupportedZod, unwrapped,
+  withDefaults,
 } from './zod.js';
 
 /** @import { Kind } from './options.js' */
@@ -57,7 +59,11 @@ function describeField(path) {
 
 /** @param {Zod} model @param {any} json @param {string} field */
 function correctType({ _zod: internals }, json, field) {
-  if (internals.toJSONSchema) return; // the program has described the type itself
+  // A program can describe a type itself. zod's manual lacks this hook, so the result must show that zod has used it.
+  if (internals.toJSONSchema) {
+    if (Object.keys(internals.toJSONSchema() ?? {}).every((keyword) => keyword in json)) return;
+    throw unsupportedZod('treats _zod.toJSONSchema');
+  }
   const { type } = internals.def;
   if (type === 'date') Object.assign(json, { type: 'string', format: 'date-time' });
   if (type === 'bigint') json.type = 'integer';
@@ -98,7 +104,7 @@ function findWithheldDefaults({ _zod: { def } }, path, findings) {
     const field = describeField(childPath);
     const { isWithheld, isDoubtful } = defaultForTable(child, field);
     if (!isWithheld) continue;
-    if (namesNull(child) && !child._zod.optout) {
+    if (namesNull(child) && !mayStayAbsent(child)) {
       throw new TypeError(
         `${field} would become null in old documents and in writes without the model, since its default looks ` +
           `computed, and a table has only constants. ${DECLARE_CONSTANT} If null is right, add .meta({ default: null }).`,
@@ -182,6 +188,7 @@ export function convertModel(call, given, isTable) {
     }
     const convert = (more = {}) => converter.output({ target: 'draft-2020-12', ...more });
     if (vendor === 'zod') {
+      if (isTable) requireColumnDefaults(given);
       schema = convert({ libraryOptions: { unrepresentable: 'any', override: correctZod(isTable, findings) } });
     } else {
       schema = isTable ? withoutComputedDefaults(convert, noteWithheld(findings)) : convert();

@@ -1,13 +1,16 @@
 // Collections and queues with a zod model: documents get its defaults and must fit it when they are written, and get
 // its Dates when they are read. Each function takes a collection or a name, and changes nothing if there is no model.
 
+import { requireColumnDefaults } from './drizzle.js';
 import { copyAsJson, documentOf, newDocumentOf } from './encode.js';
 import { containsRules, fitsAsItIs, inspect, violationOf, withValueAt } from './model_check.js';
 import { quickTestOf } from './model_quick.js';
 import { FIELD_NAMES, check } from './options.js';
+import { holdsRounded } from './rounded.js';
 import { newId } from './time.js';
 import {
-  alternativesOf, containsDefaults, hasDefault, metaOf, oncePerSchema, revive, rulesOf, unwrapped, withDefaults,
+  alternativesOf, cachedFor, containsDefaults, hasDefault, metaOf, oncePerSchema, revive, rulesOf, unwrapped, valuesOf,
+  withDefaults,
 } from './zod.js';
 
 /** @import { Kind } from './options.js' */
@@ -84,6 +87,11 @@ export const hasSerialModel = (collection) => Boolean(modelOf(collection)) && ne
  *  @param {unknown} collection */
 export const hasModelWithRules = (collection) => containsRules(modelOf(collection));
 
+/** Tells whether a write must read the document that this one replaces, to keep its unknown fields or its digits.
+ *  @param {unknown} collection @param {unknown} document */
+export const needsReplacedDocument = (collection, document) =>
+  hasModelWithRules(collection) || (Boolean(modelOf(collection)) && holdsRounded(document));
+
 /** Returns the value, or a copy with the schema's normalizations. Throws unless it fits.
  *  @param {Zod} schema @param {unknown} value @param {string[]} steps to the value, in its document @returns {any} */
 export function normalized(schema, value, steps) {
@@ -102,6 +110,7 @@ export function fillForAdd(collection, given) {
   const model = modelOf(collection);
   if (!model) return given;
   const document = newDocumentOf(given);
+  requireColumnDefaults(model, document);
   return normalized(model, containsDefaults(model) ? withDefaults(model, { ...document }) : document, []);
 }
 
@@ -114,19 +123,11 @@ const idTestOf = oncePerSchema((model) => {
   return (id) => schemas.length === 0 || schemas.some((schema) => fitsAsItIs(schema, id));
 });
 
-/** @type {WeakMap<Zod, {areSerial: boolean, mayBeUlids: boolean}>} */
-const newIds = new WeakMap();
-
-/** Tells which generated ids the model takes. @param {Zod} model */
-function newIdsOf(model) {
-  let known = newIds.get(model);
-  if (!known) {
-    const areSerial = Boolean(metaOf(unwrapped(model)._zod.def.shape?.id, 'x-serial'));
-    known = { areSerial, mayBeUlids: idTestOf(model)(newId()) };
-    newIds.set(model, known);
-  }
-  return known;
-}
+/** Tells which generated ids the model takes. */
+const newIdsOf = cachedFor((model) => ({
+  areSerial: Boolean(metaOf(unwrapped(model)._zod.def.shape?.id, 'x-serial')),
+  mayBeUlids: idTestOf(model)(newId()),
+}));
 
 /** Tells whether a new document without an id fits the model only if the collection has serial ids.
  *  @param {unknown} collection */
@@ -149,9 +150,10 @@ export function checkGeneratedId(collection, id) {
 const idConverterOf = oncePerSchema((model) => {
   const schemas = idSchemasOf(model).flatMap(alternativesOf);
   const takesNumbers = schemas.some(({ _zod }) => ['number', 'bigint'].includes(_zod.def.type));
+  const listed = new Set(schemas.flatMap((schema) => [...(valuesOf(schema) || [])]));
   return (id) => {
     if (schemas.length === 0) return undefined;
-    const takesNumber = takesNumbers || schemas.some(({ _zod }) => _zod.values?.has(Number(id)));
+    const takesNumber = takesNumbers || listed.has(Number(id));
     if (takesNumber && typeof id === 'number') return id;
     if (!takesNumber || !/^(0|-?[1-9]\d*)$/.test(`${id}`)) return `${id}`;
     return Number.isSafeInteger(Number(id)) ? Number(id) : BigInt(`${id}`);
@@ -164,7 +166,16 @@ export const idForModel = (collection, id) => idConverterOf(modelOf(collection))
 
 /** @param {unknown} id @param {unknown} result */
 const normalizedIdError = (id, result) =>
-  new TypeError(`The model normalizes the id "${id}" to "${result}", which is another document. Pass that id.`);
+  new TypeError(
+    `The model normalizes the id "${id}" to "${result}", which is another document. Pass that id, or write "${id}" ` +
+      'through the collection without its model.',
+  );
+
+/** An id by which a write finds its document must stay, or the write would change another one.
+ *  @param {unknown} id @param {unknown} result of the model's normalizations */
+export function requireSameId(id, result) {
+  if (`${result}` !== `${id}`) throw normalizedIdError(id, result);
+}
 
 /** Returns the id for the body of a patch that may create its document, if the text from the path would not fit.
  *  Throws if no form of it fits. @param {unknown} collection one with a model @param {unknown} id */
@@ -182,10 +193,11 @@ export function fillForPut(collection, id, given) {
   const model = modelOf(collection);
   if (!model) return given;
   const [document, named] = [documentOf(given), idForModel(collection, id)];
+  requireColumnDefaults(model, document);
   const filled = withDefaults(model, { id: null, ...document });
   filled.id = named;
   const result = normalized(model, filled, []);
-  if (result !== filled && `${result.id}` !== `${named}`) throw normalizedIdError(id, result.id);
+  if (result !== filled && result.id !== named) requireSameId(named ?? id, result.id);
   // Without a table, a node keeps the id's form from the body, and otherwise stores text.
   result.id = idTestOf(model)(document.id ?? `${id}`) ? document.id : named;
   return result;
@@ -200,7 +212,7 @@ export function checkWithCreationTime(model, stored, document) {
     .filter(([name, schema]) => document[name] === undefined && metaOf(schema, 'x-timestamp') === 'created')
     .map(([name]) => [name, stored[name]]);
   if (kept.length === 0) return;
-  inspect(model, { ...document, id: document.id ?? stored.id, ...Object.fromEntries(kept) }, [], true);
+  inspect(model, { ...document, id: document.id ?? stored.id, ...Object.fromEntries(kept) }, [], () => true);
 }
 
 // ---- Reading

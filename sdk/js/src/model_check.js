@@ -10,15 +10,19 @@ import { ExactNumber, jsonOf, stringify } from './json.js';
 import { setField } from './patch.js';
 import { isDate } from './realms.js';
 import {
-  branchesFor, defaultOf, fieldNames, hasOtherType, innerOf, isTimeText, isTimestamp, oncePerSchema, rulesOf, searchFor,
-  unwrapped,
+  alternativesOf, branchesFor, childSchema, defaultOf, fieldNames, hasOtherType, innerOf, isTimeText, isTimestamp,
+  mayBeAbsent, oncePerSchema, rulesOf, schemasAt, searchFor, unwrapped, valuesOf,
 } from './zod.js';
+import { ASYNCHRONOUS_CHECK, checksOf } from './zod_checks.js';
 
 /** @import { Zod } from './zod.js' */
+/** @import { Checks } from './zod_checks.js' */
 
 /** Returns the value as refinements see it, or FAILED. @typedef {(value: any, run: Inspection) => any} Checker */
 /** With `isMissing`, the value is the null for a field that is left out.
  *  @typedef {{steps: string[], value: unknown, isMissing?: boolean}} Normalization */
+/** Tells whether a strict object may have the unknown field at these steps.
+ *  @typedef {(steps: string[]) => boolean} UnknownTest */
 
 const FAILED = Symbol('failed');
 const WRAPPERS = ['optional', 'nullable', 'default', 'prefault', 'catch', 'nonoptional', 'readonly', 'lazy'];
@@ -46,7 +50,7 @@ class Inspection {
   /** The value has passed the output of a pipe, which says what a transform returns. */
   fitsOutput = false;
 
-  /** @param {string[]} steps @param {boolean} allowsUnknown even in a strict object */
+  /** @param {string[]} steps @param {UnknownTest} [allowsUnknown] */
   constructor(steps, allowsUnknown) {
     this.steps = steps;
     this.allowsUnknown = allowsUnknown;
@@ -101,13 +105,13 @@ function ruleOfIssue({ code, origin, format }) {
   return RULES_OF_ISSUES[code] ?? code;
 }
 
-/** @param {Zod} schema @param {unknown} value @param {Inspection} run */
-function parseWithZod(schema, value, run) {
+/** @param {Checks} checks @param {unknown} value @param {Inspection} run */
+function parseWithZod(checks, value, run) {
   let result;
   try {
-    result = schema.safeParse(value);
+    result = checks(value);
   } catch (/** @type {any} */ error) {
-    if (!/Promise during synchronous parse/.test(error?.message)) throw error;
+    if (!error?.message?.includes(ASYNCHRONOUS_CHECK)) throw error;
     const remedy = 'Leave it out of the model of the collection, and run it with parseAsync() before the write.';
     throw new TypeError(`${describeSteps(run.steps)} has an asynchronous refinement, which no write runs. ${remedy}`);
   }
@@ -135,9 +139,7 @@ const unchanged = (/** @type {unknown} */ value) => value;
 /** Adds a schema's own rules to the checker of its structure. @param {Zod} schema @param {Checker} structure
  *  @returns {Checker} */
 function withOwnRules(schema, structure) {
-  // This copy of the schema takes any value as it is, and then runs its checks.
-  const rules = new schema._zod.constr(schema._zod.def);
-  rules._zod.parse = unchanged;
+  const rules = checksOf(schema);
   const overwrites = rulesOf(schema).some(({ check }) => check === 'overwrite');
 
   return (value, run) => {
@@ -218,7 +220,7 @@ function wrapperChecker(schema) {
   }
   if (type === 'optional') return (value, run) => (value === undefined ? value : inner(value, run));
   if (type === 'nullable') {
-    const isOptional = Boolean(schema._zod.optin);
+    const isOptional = mayBeAbsent(schema);
     return (value, run) => {
       if (value === undefined && !isOptional) return run.fillNull();
       return value === null ? null : inner(value, run);
@@ -253,10 +255,10 @@ function convertingPipeChecker(schema) {
   const { def } = schema._zod;
   const [input, output] = [checkerOf(def.in), checkerOf(def.out)];
   const describesOutput = unwrapped(def.out)._zod.def.type !== 'transform';
-  const hasRules = containsRules(def.in);
+  const [hasRules, isOptional] = [containsRules(def.in), mayBeAbsent(schema)];
 
   return (value, run) => {
-    if (value === undefined && schema._zod.optin) return undefined; // The input says whether it may be missing.
+    if (value === undefined && isOptional) return undefined; // The input says whether it may be missing.
     const fitsOutput = describesOutput || run.fitsOutput;
     if (fitsOutput && !hasRules) return output(value, run);
     const seen = checkWatched(output, value, run);
@@ -317,9 +319,9 @@ function objectChecker(def) {
  *  @param {any} def @param {any} value @param {any} seen the value as refinements see it @param {Inspection} run */
 function checkOtherFields({ shape, catchall }, value, seen, run) {
   const isStrict = catchall._zod.def.type === 'never';
-  if (isStrict && run.allowsUnknown) return seen;
   for (const name of Object.keys(value)) {
     if (Object.hasOwn(shape, name) || value[name] === undefined || (run.steps.length === 0 && name === 'id')) continue;
+    if (isStrict && run.allowsUnknown?.([...run.steps, name])) continue;
     if (isStrict) return run.fail('additionalProperties', 'The model has no such field', [name]);
     const inner = run.enter(checkerOf(catchall), name, value[name]);
     if (inner === FAILED) return FAILED;
@@ -330,7 +332,7 @@ function checkOtherFields({ shape, catchall }, value, seen, run) {
 
 /** Tells whether a field's value fits, and needs no normalization. @param {Zod} schema @param {unknown} value */
 export function fitsAsItIs(schema, value) {
-  const run = new Inspection(['field'], false);
+  const run = new Inspection(['field']);
   return checkerOf(schema)(value, run) !== FAILED && run.normalizations.length === 0;
 }
 
@@ -391,7 +393,7 @@ function unionChecker(def) {
     for (const [i, option] of options.entries()) {
       const seen = option(value, run);
       if (seen !== FAILED) {
-        const fits = (/** @type {Checker} */ other) => other(value, new Inspection(run.steps, false)) !== FAILED;
+        const fits = (/** @type {Checker} */ other) => other(value, new Inspection(run.steps)) !== FAILED;
         return isExclusive && options.slice(i + 1).some(fits) ? run.fail('oneOf', 'It fits several options') : seen;
       }
       faults.push(run.fault);
@@ -406,22 +408,37 @@ function unionChecker(def) {
   };
 }
 
-/** A field of one side is unknown to the other. @param {any} def @returns {Checker} */
-function intersectionChecker(def) {
-  const [left, right] = [checkerOf(def.left), checkerOf(def.right)];
-  return (value, run) => {
-    const { allowsUnknown, isWatched } = run;
-    Object.assign(run, { allowsUnknown: true, isWatched: true });
-    const first = left(value, run);
-    const seen = first === FAILED ? FAILED : right(first, run);
-    Object.assign(run, { allowsUnknown, isWatched });
+/** Tells whether the schema describes the object at these steps, and takes its field.
+ *  @param {Zod} schema @param {string[]} steps to the field */
+function takesField(schema, steps) {
+  const holders = schemasAt(schema, steps.slice(0, -1)).flatMap(alternativesOf);
+  const isNever = (/** @type {Zod} */ part) => part?._zod.def.type === 'never';
+  return holders.some((holder) => !isNever(holder) && !isNever(childSchema(holder._zod.def, steps[steps.length - 1])));
+}
+
+/** A strict side refuses an unknown field only if the other side does not take it either.
+ *  @param {any} def @returns {Checker} */
+function intersectionChecker({ left, right }) {
+  /** @param {Zod} side @param {Zod} other @param {unknown} value @param {Inspection} run */
+  function checkSide(side, other, value, run) {
+    const [{ allowsUnknown }, depth] = [run, run.steps.length];
+    /** @type {UnknownTest} */
+    const isAllowed = (steps) => allowsUnknown?.(steps) || takesField(other, steps.slice(depth));
+    run.allowsUnknown = isAllowed;
+    const seen = checkWatched(checkerOf(side), value, run);
+    run.allowsUnknown = allowsUnknown;
     return seen;
+  }
+
+  return (value, run) => {
+    const first = checkSide(left, right, value, run);
+    return first === FAILED ? FAILED : checkSide(right, left, first, run);
   };
 }
 
 /** @param {Zod} schema @returns {Checker} */
 function structureChecker(schema) {
-  const { def, values } = schema._zod;
+  const { def } = schema._zod;
   if (WRAPPERS.includes(def.type)) return wrapperChecker(schema);
   if (def.type === 'pipe') return pipeChecker(schema);
   if (def.type === 'object') return objectChecker(def);
@@ -431,14 +448,18 @@ function structureChecker(schema) {
   if (def.type === 'intersection') return intersectionChecker(def);
   if (['any', 'unknown', 'transform', 'custom'].includes(def.type)) return unchanged;
   if (def.type === 'number' && rulesOf(schema).some(({ format }) => format === 'safeint')) return checkInteger;
+  return SCALARS[def.type] ?? otherTypeChecker(schema);
+}
 
-  // zod checks the other types, such as an enum, but without their rules. These may include null, like nullable().
-  const bare = SCALARS[def.type] ? undefined : new schema._zod.constr({ ...def, checks: [] });
-  return SCALARS[def.type] ?? ((value, run) => {
-    if (values?.has(value)) return value;
-    if (value === undefined) return values?.has(null) ? run.fillNull() : run.failMissing();
-    return parseWithZod(bare, storedForm(value), run);
-  });
+/** zod checks the other types, such as an enum, but without their rules. These may include null, like nullable().
+ *  @param {Zod} schema @returns {Checker} */
+function otherTypeChecker(schema) {
+  const [bare, values] = [schema.clone({ ...schema._zod.def, checks: [] }), valuesOf(schema) || new Set()];
+  return (value, run) => {
+    if (values.has(value)) return value;
+    if (value === undefined) return values.has(null) ? run.fillNull() : run.failMissing();
+    return parseWithZod((stored) => bare.safeParse(stored), storedForm(value), run);
+  };
 }
 
 /** @type {(schema: Zod) => Checker} */
@@ -452,15 +473,15 @@ const checkerOf = oncePerSchema((schema) => {
 
 /** Throws unless the value fits. Returns what the model's normalizations change, from the inside out.
  *  @param {Zod} schema @param {unknown} value @param {string[]} [steps] to the value, in its document
- *  @param {boolean} [allowsUnknown] even in a strict object */
-export function inspect(schema, value, steps = [], allowsUnknown = false) {
+ *  @param {UnknownTest} [allowsUnknown] */
+export function inspect(schema, value, steps = [], allowsUnknown = undefined) {
   const run = new Inspection([...steps], allowsUnknown);
   if (checkerOf(schema)(value, run) === FAILED && run.fault) throw violationOf(run.fault);
   return run.normalizations;
 }
 
 /** @param {Zod} schema */
-export const mayBeMissing = (schema) => checkerOf(schema)(undefined, new Inspection(['field'], false)) !== FAILED;
+export const mayBeMissing = (schema) => checkerOf(schema)(undefined, new Inspection(['field'])) !== FAILED;
 
 /** Returns the value with another one at these steps. It may change the value.
  *  @param {any} holder @param {string[]} steps @param {unknown} value @returns {any} */

@@ -3,22 +3,24 @@
 // Most patches can be checked by themselves, since they set whole values. The others need the stored document: a
 // refinement may compare a patched field with another, and only the stored number tells where an increment ends.
 
+import { requireColumnDefaults } from './drizzle.js';
 import {
   ELEMENTS, JsonPatch, copyAsJson, encodePatch, isPosition, operationsOfMerge, pointerStep, setTo, stepsOfPath,
 } from './encode.js';
 import { hasCode } from './errors.js';
 import { Change, jsonOf } from './json.js';
-import { idForCreation, modelOf, normalized } from './model.js';
+import { idForCreation, modelOf, normalized, requireSameId } from './model.js';
 import {
   containsRules, describeSteps, hasOwnRules, inspect, isKeyOfRecord, mayBeMissing, violationOf, withValueAt,
 } from './model_check.js';
 import { isPlainObject } from './options.js';
 import { childOf } from './patch.js';
 import { isDate } from './realms.js';
+import { holdsRounded, withStoredDigits } from './rounded.js';
 import { keepUnknownAt } from './unknown.js';
 import {
-  alternativesOf, childSchema, containsNull, fieldNames, hasDefault, layersOf, namesNull, oncePerSchema, rulesOf,
-  searchFor, unwrapped,
+  alternativesOf, childSchema, containsNull, fieldNames, hasDefault, layersOf, mayStayAbsent, namesNull, oncePerSchema,
+  rulesOf, schemasAt, searchFor, unwrapped, valuesOf,
 } from './zod.js';
 
 /** @import * as api from '../coracle.js' */
@@ -65,16 +67,9 @@ function checkIncrement(schema, operation) {
   return true;
 }
 
-/** Returns the schemas of a field, in any option of the model's unions. @param {Zod} model @param {string[]} steps */
-function schemasAt(model, steps) {
-  const childrenOf = (/** @type {Zod[]} */ schemas, /** @type {string} */ step) =>
-    schemas.flatMap(alternativesOf).flatMap((each) => childSchema(each._zod.def, step) ?? []);
-  return steps.reduce(childrenOf, [model]);
-}
-
 /** Tells whether a missing field would mean something else than null: it would not fit, or get its default.
  *  @param {Zod} schema of a field */
-const needsStoredNull = (schema) => namesNull(schema) && (!schema._zod.optout || hasDefault(schema));
+const needsStoredNull = (schema) => namesNull(schema) && (!mayStayAbsent(schema) || hasDefault(schema));
 
 /** In a merge, null removes a field, except in a table's nullable ones. Returns the changes, or a copy that stores null
  *  in such fields of any collection. @param {Zod[]} schemas that may describe the value @param {any} changes
@@ -86,7 +81,10 @@ function withStoredNulls(schemas, changes) {
 
   // A patch that chooses another option of a union removes the fields of the old one.
   const isRuledOut = (/** @type {any} */ { shape = {} }) =>
-    Object.keys(shape).some((name) => changes[name] && shape[name]._zod.values?.has(changes[name]) === false);
+    Object.keys(shape).some((name) => {
+      const values = changes[name] && valuesOf(shape[name]);
+      return values && !values.has(changes[name]);
+    });
   const all = schemas.flatMap(alternativesOf).map((each) => each._zod.def);
   const defs = all.length > 1 ? all.filter((def) => !isRuledOut(def)) : all;
 
@@ -202,7 +200,7 @@ const simplePatchTestOf = oncePerSchema((model) => {
   const integers = new Set([...counters].filter((name) => isSafeInteger(simple.get(name))).map(pointerStep));
 
   return (changes, encoded) => {
-    if (changes.constructor !== Object) return false;
+    if (changes.constructor !== Object || holdsRounded(changes)) return false;
     for (const name in changes) {
       const value = changes[name];
       if (value instanceof Change) {
@@ -248,12 +246,13 @@ export function encodeChecked(collection, changes, newId) {
       if (operation.value !== given[i]) withValueAt(patch, steps, operation.value);
     }
   }
+  if (mayCreate) requireColumnDefaults(model, Object.fromEntries(edits.map(({ steps }) => [steps[0], true])));
   const id = mayCreate ? idForCreation(collection, newId) : undefined;
   if (id !== undefined && Array.isArray(patch)) patch.unshift({ op: 'add', path: '/id', value: id });
   else if (id !== undefined && `${patch.id ?? id}` === `${id}`) patch.id = id;
 
   // A move also removes its source, which may be a required field.
-  const needsStored = (/** @type {Edit} */ edit) => edit.operation.op === 'move' || mayLoseFields(model, edit);
+  const needsStored = (/** @type {Edit} */ edit) => edit.operation.op === 'move' || mayLoseParts(model, edit);
   return { patch, needsDocument: !isChecked || edits.some(needsStored) };
 }
 
@@ -268,29 +267,54 @@ function mayLoseFields(model, { operation, steps }) {
   return replaces && schemasAt(model, steps).some(containsObjects);
 }
 
-/** @param {unknown} collection @param {unknown} patch as it is sent */
-export const replacesObjectsInArray = (collection, patch) =>
-  editsOf(patch).some((edit) => mayLoseFields(modelOf(collection), edit));
+/** @param {Edit} edit */
+const mayLoseDigits = ({ operation: { op, value } }) => (op === 'add' || op === 'replace') && holdsRounded(value);
 
-/** Returns the patch, or a copy whose arrays have the unknown fields of the stored elements. Throws if it cannot tell
- *  where one belongs. @param {unknown} collection @param {unknown} stored or none @param {any} patch as it is sent */
+/** @param {Zod} model @param {Edit} edit */
+const mayLoseParts = (model, edit) => mayLoseFields(model, edit) || mayLoseDigits(edit);
+
+/** Tells whether the patch needs withUnknownInArrays().
+ *  @param {unknown} collection @param {unknown} patch as it is sent */
+export const replacesObjectsInArray = (collection, patch) =>
+  editsOf(patch).some((edit) => mayLoseParts(modelOf(collection), edit));
+
+/** Returns the patch, or a copy whose arrays have the unknown fields of the stored elements, and whose rounded numbers
+ *  have the stored digits. Throws if it cannot tell where a field belongs.
+ *  @param {unknown} collection @param {unknown} stored or none @param {any} patch as it is sent */
 export function withUnknownInArrays(collection, stored, patch) {
   if (!stored || !replacesObjectsInArray(collection, patch)) return patch;
   const [model, whole] = [modelOf(collection), copyAsJson(patch)];
-  for (const { operation, steps } of editsOf(whole).filter((edit) => mayLoseFields(model, edit))) {
-    keepUnknownAt(model, steps, steps.reduce(childOf, stored), operation.value);
+  for (const edit of editsOf(whole).filter((each) => mayLoseParts(model, each))) {
+    const { operation, steps } = edit;
+    const old = steps.reduce(childOf, stored);
+    operation.value = withStoredDigits(old, operation.value);
+    if (mayLoseFields(model, edit)) keepUnknownAt(model, steps, old, operation.value);
     if (!Array.isArray(whole)) withValueAt(whole, steps, operation.value);
   }
   return whole;
 }
 
-/** Throws unless a patched document fits the model. Fields that the patch leaves alone need not be normalized.
+/** Tells whether an edit names the value at these steps, a part of it, or something that holds it.
+ *  @param {Edit} edit @param {string[]} steps */
+const overlaps = (edit, steps) => edit.steps.every((step, i) => i >= steps.length || step === steps[i]);
+
+/** Tells whether an edit stores the field at these steps. An array may have its fields from the stored elements.
+ *  @param {Zod} model @param {Edit} edit @param {string[]} steps */
+function bringsField(model, edit, steps) {
+  if (!overlaps(edit, steps)) return false;
+  const inner = steps.slice(edit.steps.length);
+  if (inner.length === 0) return true;
+  return !mayLoseFields(model, edit) && inner.reduce(childOf, edit.operation.value) !== undefined;
+}
+
+/** Throws unless a patched document fits the model. Fields that the patch leaves alone need not be known or normalized.
  *  @param {unknown} collection @param {unknown} document @param {unknown} patch as it is sent */
 export function checkPatched(collection, document, patch) {
-  const edits = editsOf(patch);
-  for (const { steps, isMissing } of inspect(modelOf(collection), document, [], true)) {
+  const [model, edits] = [modelOf(collection), editsOf(patch)];
+  const wasStored = (/** @type {string[]} */ steps) => !edits.some((edit) => bringsField(model, edit, steps));
+  for (const { steps, isMissing } of inspect(model, document, [], wasStored)) {
     if (isMissing) continue; // A patch fills no field.
-    if (!edits.some((edit) => edit.steps.every((step, i) => i >= steps.length || step === steps[i]))) continue;
+    if (!edits.some((edit) => overlaps(edit, steps))) continue;
     throw new TypeError(
       `${describeSteps(steps)} would lack a normalization of the model, which this patch cannot apply. ` +
         'Normalize its value first, or use update().',
@@ -308,10 +332,12 @@ function normalizedIfValid(schema, value, steps) {
   }
 }
 
-/** Returns a field's value as the model would store it. A value that does not fit stays as it is.
+/** Returns the value of a key's field as the model would store it. A value that does not fit stays as it is.
  *  @param {unknown} collection @param {string[]} steps @param {unknown} value */
 export function normalizedAt(collection, steps, value) {
   const model = modelOf(collection);
   const [schema] = containsRules(model) ? schemasAt(model, steps) : [];
-  return schema ? normalizedIfValid(schema, value, steps) : value;
+  const result = schema ? normalizedIfValid(schema, value, steps) : value;
+  if (steps.length === 1 && steps[0] === 'id' && value !== undefined) requireSameId(value, result);
+  return result;
 }

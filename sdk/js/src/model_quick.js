@@ -1,7 +1,7 @@
 // Recognizes the usual value of a plain model, several times faster than model_check.js, which keeps track of where it
 // is. A test here says true only if that check would pass and change nothing. False means that the check must run.
 
-import { innerOf, isTimeText, oncePerSchema, rulesOf } from './zod.js';
+import { innerOf, isTimeText, oncePerSchema, rulesOf, valuesOf } from './zod.js';
 
 /** @import { Zod } from './zod.js' */
 
@@ -30,7 +30,7 @@ function formOf(schema, seen) {
     return inner;
   }
 
-  const { def, values } = schema._zod;
+  const [def, values] = [schema._zod.def, valuesOf(schema) || undefined];
   const shape = type === 'object' ? def.shape : {};
   const parts = (type === 'array' ? [def.element] : Object.values(shape)).map((part) => formOf(part, seen));
   return { type, isOptional: false, isNullable: false, hasDefault: false, names: Object.keys(shape), parts, values };

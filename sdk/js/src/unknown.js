@@ -1,12 +1,14 @@
 // Keeps the stored fields that a model does not know when a write replaces their document. A newer program may have
-// added them, and the result of zod's parse() lacks them. It also keeps the digits that a read has rounded away.
+// added them, and the result of zod's parse() lacks them.
 
 import { copyAsJson } from './encode.js';
-import { ExactNumber, stringify } from './json.js';
+import { stringify } from './json.js';
 import { checkWithCreationTime } from './model.js';
+import { containsRules } from './model_check.js';
 import { isPlainObject } from './options.js';
 import { childOf, setField } from './patch.js';
-import { alternativesOf, childSchema, metaOf } from './zod.js';
+import { hasExactNumber, withStoredDigits } from './rounded.js';
+import { alternativesOf, cachedFor, childSchema, metaOf } from './zod.js';
 
 /** @import { Zod } from './zod.js' */
 
@@ -14,9 +16,6 @@ import { alternativesOf, childSchema, metaOf } from './zod.js';
  *  describes any other name, and the elements of an array.
  *  @typedef {{hasObject: boolean, fields: Map<string, Zod[]>, others: Zod[], children: Map<unknown, Outline>}}
  *    Outline */
-
-/** @type {WeakMap<Zod, Outline>} */
-const outlines = new WeakMap();
 
 /** @param {Zod[]} schemas @returns {Outline} */
 function outlineOf(schemas) {
@@ -41,13 +40,11 @@ function outlineOf(schemas) {
   return outline;
 }
 
-/** @param {Zod} model */
-function outlineOfModel(model) {
-  const outline = outlines.get(model) ?? outlineOf([model]);
-  outlines.set(model, outline);
+const outlineOfModel = cachedFor((model) => {
+  const outline = outlineOf([model]);
   if (!outline.fields.has('id')) outline.fields.set('id', []);
   return outline;
-}
+});
 
 /** @param {Outline} outline @param {string} name */
 function innerOutline({ fields, others, children }, name) {
@@ -133,36 +130,20 @@ export function keepUnknownAt(model, steps, stored, given) {
   keepInValue(steps.reduce(innerOutline, outlineOfModel(model)), stored, given, steps);
 }
 
-/** @param {any} value */
-function hasExactNumber(value) {
-  if (typeof value !== 'object') return false;
-  if (value instanceof ExactNumber) return true;
-  for (const name in value) if (hasExactNumber(value[name])) return true;
-  return false;
-}
-
-/** @param {any} stored @param {any} given is changed in place */
-function keepDigits(stored, given) {
-  for (const [name, value] of Object.entries(stored)) {
-    const own = childOf(given, name);
-    if (value instanceof ExactNumber && own === +value) setField(given, name, value);
-    else if (own && (Array.isArray(value) || isPlainObject(value))) keepDigits(value, own);
-  }
-}
-
 /** Tells whether the model hides a part of the document: an unknown field, or the last digits of a number.
  *  @param {Zod} model or none @param {unknown} stored */
 export const hasHiddenParts = (model, stored) =>
   Boolean(model && (findUnknown(outlineOfModel(model), stored) || hasExactNumber(stored)));
 
-/** Returns the document with the unknown fields of the stored one. Throws if it cannot tell where one belongs, or if
- *  the document does not fit the stored time of its creation.
- *  @param {Zod} model @param {unknown} stored @param {object} document @returns {object} */
-export function withUnknownFields(model, stored, document) {
+/** Returns the document with the unknown fields and the digits of the stored one. Throws if it cannot tell where a
+ *  field belongs, or if the document does not fit the stored time of its creation.
+ *  @param {Zod} model @param {unknown} stored @param {object} document
+ *  @param {boolean} [keepsFields] A plain model's put() replaces them. @returns {object} */
+export function withUnknownFields(model, stored, document, keepsFields = containsRules(model)) {
   checkWithCreationTime(model, stored, document);
   if (!hasHiddenParts(model, stored)) return document;
   const whole = copyAsJson(document);
-  keepDigits(stored, whole);
-  keepInValue(outlineOfModel(model), stored, whole, []);
+  withStoredDigits(stored, whole);
+  if (keepsFields) keepInValue(outlineOfModel(model), stored, whole, []);
   return whole;
 }

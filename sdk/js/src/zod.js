@@ -1,11 +1,13 @@
-// Walks a value along a schema of zod 4. The client does not import zod: it reads the definitions in `_zod`, which
-// zod offers to libraries. Nothing here validates, so a value that does not fit stays as it is; see model_check.js.
+// Walks a value along a schema of zod 4. The client does not import zod. It reads the definitions in `_zod.def`, which
+// zod offers to libraries, and calls public methods. Nothing here validates, so a value that does not fit stays as it
+// is; see model_check.js.
 
 import { dateOfStoredTime } from './iso_times.js';
 import { ExactNumber } from './json.js';
 import { isPlainObject } from './options.js';
 import { dateOfText } from './microseconds.js';
 import { isDate } from './realms.js';
+import { roundedForRead } from './rounded.js';
 
 /** @typedef {any} Zod */
 /** @typedef {(value: any) => any} Reviver */
@@ -18,8 +20,22 @@ const DEFAULT_TYPES = ['default', 'prefault', 'catch'];
 /** @param {unknown} value @returns {value is string} */
 export const isTimeText = (value) => typeof value === 'string' && ZONED_TIME.test(value);
 
+/** @param {string} behaviour */
+export const unsupportedZod = (behaviour) =>
+  new TypeError(`This version of zod ${behaviour} in an unexpected way. The client supports zod 4.2 to 4.7.`);
+
+/** Returns a function that remembers its result for each schema.
+ *  @template R @param {(schema: Zod) => R} compute @returns {(schema: Zod) => R} */
+export function cachedFor(compute) {
+  const results = new WeakMap();
+  return (schema) => results.get(schema) ?? results.set(schema, compute(schema)).get(schema);
+}
+
+// The function of lazy() may make a new schema at each call, and then no walk of a recursive one would end.
+const resultOfGetter = cachedFor((getter) => getter());
+
 /** Returns the schema that optional(), lazy(), a pipe or the like puts out. @param {Zod} schema @returns {Zod} */
-export const innerOf = ({ _zod: internals }) => internals.def.innerType ?? internals.def.out ?? internals.innerType;
+export const innerOf = ({ _zod: { def } }) => def.innerType ?? def.out ?? (def.getter && resultOfGetter(def.getter));
 
 /** @param {Zod} schema @returns {Zod} */
 export const unwrapped = (schema) => (innerOf(schema) ? unwrapped(innerOf(schema)) : schema);
@@ -47,11 +63,42 @@ export const metaOf = (schema, name) =>
 /** @param {Zod} schema */
 export const isTimestamp = (schema) => Boolean(metaOf(schema, 'x-timestamp'));
 
+/** Returns all values that the schema takes, or false unless it lists them.
+ *  @type {(schema: Zod) => Set<unknown> | false} */
+export const valuesOf = cachedFor((schema) => {
+  const { type, entries, values, options, innerType, in: input } = schema._zod.def;
+  if (input ?? innerType) return valuesOf(input ?? innerType);
+  if (type === 'null' || type === 'undefined') return new Set([type === 'null' ? null : undefined]);
+  if (type === 'literal') return new Set(values);
+  if (type === 'enum') {
+    // A numeric enum of TypeScript also maps each number back to its name.
+    const numbers = Object.values(entries).filter((value) => typeof value === 'number');
+    return new Set(Object.keys(entries).filter((key) => !numbers.includes(Number(key))).map((key) => entries[key]));
+  }
+  const lists = options?.map(valuesOf);
+  return Boolean(lists?.every(Boolean)) && new Set(lists.flatMap((/** @type {Set<unknown>} */ list) => [...list]));
+});
+
+/** @param {Zod} schema */
+const isNullItself = ({ _zod: { def } }) => ['nullable', 'null'].includes(def.type) || def.values?.includes(null);
+
 /** @param {Zod} schema @returns {boolean} */
 export const namesNull = (schema) =>
-  layersOf(schema).some(
-    ({ _zod: { def, values } }) => def.type === 'nullable' || values?.has(null) || def.options?.some(namesNull),
-  );
+  layersOf(schema).some((layer) => isNullItself(layer) || layer._zod.def.options?.some(namesNull));
+
+/** Tells whether zod's input may lack the field. @param {Zod} schema @returns {boolean} */
+export function mayBeAbsent(schema) {
+  const { type, options, in: input } = schema._zod.def;
+  if (type === 'optional' || DEFAULT_TYPES.includes(type)) return true;
+  return type !== 'nonoptional' && (options ?? [input ?? innerOf(schema) ?? []].flat()).some(mayBeAbsent);
+}
+
+/** Tells whether zod's output may lack the field. @param {Zod} schema @returns {boolean} */
+export function mayStayAbsent(schema) {
+  const { type, options } = schema._zod.def;
+  if (['default', 'prefault', 'nonoptional'].includes(type)) return false;
+  return type === 'optional' || (options ?? [innerOf(schema) ?? []].flat()).some(mayStayAbsent);
+}
 
 /** @param {Zod} schema @returns {boolean} */
 export function hasDefault(schema) {
@@ -67,21 +114,23 @@ export function childSchema(def, key) {
   return def.element ?? def.valueType;
 }
 
+/** Returns the schemas of a field, in any option of the unions. @param {Zod} schema @param {string[]} steps */
+export function schemasAt(schema, steps) {
+  const childrenOf = (/** @type {Zod[]} */ schemas, /** @type {string} */ step) =>
+    schemas.flatMap(alternativesOf).flatMap((each) => childSchema(each._zod.def, step) ?? []);
+  return steps.reduce(childrenOf, [schema]);
+}
+
 /** Returns the fields of an object, or of a record that has every key of an enum. @param {any} def */
 export function fieldNames(def) {
-  if (def.type === 'record' && !def.partial) return Array.from(def.keyType._zod.values ?? [], String);
+  if (def.type === 'record' && !def.partial) return Array.from(valuesOf(def.keyType) || [], String);
   return Object.keys(def.shape ?? {});
 }
 
 /** Returns a function that tells whether a schema has such a part at any depth. A walk skips the other schemas.
  *  @param {(part: Zod) => unknown} isWanted */
 export function searchFor(isWanted) {
-  /** @type {WeakMap<Zod, boolean>} */
-  const results = new WeakMap();
-  return (/** @type {Zod} */ schema) => {
-    if (!schema) return false;
-    const known = results.get(schema);
-    if (known !== undefined) return known;
+  const search = cachedFor((schema) => {
     // The loop also visits what it adds, and the set ends a recursive schema.
     const reached = new Set([schema]);
     for (const each of reached) {
@@ -89,15 +138,14 @@ export function searchFor(isWanted) {
       const parts = [Object.values(shape), options, items, element, valueType, catchall, rest, left, right, input];
       for (const part of [innerOf(each), ...parts.flat()]) if (part?._zod) reached.add(part);
     }
-    const isFound = [...reached].some(isWanted);
-    results.set(schema, isFound);
-    return isFound;
-  };
+    return [...reached].some(isWanted);
+  });
+  return (/** @type {Zod} */ schema) => Boolean(schema) && search(schema);
 }
 
 const searchForTypes = (/** @type {string[]} */ types) => searchFor((part) => types.includes(part._zod.def.type));
 export const containsDefaults = searchForTypes(DEFAULT_TYPES);
-export const containsNull = searchFor(({ _zod: { def, values } }) => def.type === 'nullable' || values?.has(null));
+export const containsNull = searchFor(isNullItself);
 const needsReviving = searchForTypes(['date', 'bigint', 'number']);
 
 // ---- Unions
@@ -128,7 +176,8 @@ export const hasOtherType = (schema, value) =>
 function countDifferences(schema, value) {
   if (value === undefined || value === null) return 0;
   if (!schema) return 1;
-  const { def, values } = unwrapped(schema)._zod;
+  const inner = unwrapped(schema);
+  const [def, values] = [inner._zod.def, valuesOf(inner)];
   if (values) return values.has(value) ? 0 : Infinity;
   if (def.type === 'never') return 1;
   if (def.type === 'union') return Math.min(...differencesOfOptions(def, value));
@@ -138,7 +187,7 @@ function countDifferences(schema, value) {
   if (!hasType) return 0;
   if (!hasType(value)) return Infinity;
   if (!isPlainObject(value) && !Array.isArray(value)) return 0;
-  let count = Object.keys(def.shape ?? {}).filter((key) => !(key in value) && !def.shape[key]._zod.optin).length;
+  let count = Object.keys(def.shape ?? {}).filter((key) => !(key in value) && !mayBeAbsent(def.shape[key])).length;
   for (const key of Object.keys(value)) count += countDifferences(childSchema(def, key), value[key]);
   return count;
 }
@@ -204,7 +253,7 @@ const reviveBigint = (value) => (Number.isInteger(value) ? BigInt(value) : value
 function reviveNumber(value) {
   if (typeof value === 'number') return value;
   if (typeof value === 'bigint') return `${Number(value)}` === `${value}` ? Number(value) : value;
-  return value instanceof ExactNumber && Math.abs(+value) <= Number.MAX_SAFE_INTEGER ? +value : value;
+  return value instanceof ExactNumber && Math.abs(+value) <= Number.MAX_SAFE_INTEGER ? roundedForRead(value) : value;
 }
 /** @type {Record<string, Reviver | undefined>} */
 const SCALAR_REVIVERS = { date: reviveDate, bigint: reviveBigint, number: reviveNumber };

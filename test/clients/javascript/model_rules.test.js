@@ -3,12 +3,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { z } from 'zod';
-import * as mini from 'zod/mini';
 import {
   Coracle, createdAt, exclude, exists, gt, include, increment, jsonPatch, lte, renamedFrom, serial, setTo, some,
 } from '../../../sdk/js/coracle.js';
 import { withCluster } from '../lib/cluster.js';
+import { mini, z } from '../lib/zod.js';
 
 const cluster = withCluster(['--nodes=1']);
 const day = (n) => new Date(Date.UTC(2027, 2, n));
@@ -229,6 +228,81 @@ test('an id obeys the model too', async () => {
   const [numbers] = open('numbers', z.object({ id: z.int().positive() }));
   await numbers.put('7', {});
   await assert.rejects(numbers.put(0, {}), UNFIT);
+});
+
+test('a refinement loses no id and no unknown field', async () => {
+  const [ranges, raw] = open('refined', Range);
+  await ranges.add({ id: 'a', low: 1, high: 2, note: 'kept' });
+  for (const high of [4, 5]) await ranges.addAll([{ id: 'b', low: 3, high }], { existing: 'replace' });
+  assert.deepEqual(await raw.list().toArray(), [{ id: 'a', low: 1, high: 2, note: 'kept' }, { id: 'b', low: 3, high: 5 }]);
+});
+
+test('no write reaches another document through a normalized id', async () => {
+  const lowerId = (document) => ({ ...document, id: document.id.toLowerCase() });
+  const row = { id: 'Ab', n: 3 };
+  const upsert = [{ id: 'Ab' }, { create: { n: 3 }, update: { n: 3 } }];
+  for (const model of [
+    z.object({ id: z.string().toLowerCase(), n: z.int() }),
+    z.object({ id: z.string(), n: z.int() }).overwrite(lowerId),
+  ]) {
+    const [items, raw, db] = open('spellings', model);
+    for (const write of [
+      () => items.add(row),
+      () => items.put('Ab', row),
+      () => items.update('Ab', () => row),
+      () => items.patch('Ab', { n: 3 }, { create: true }),
+      () => items.upsert(...upsert),
+      ...['replace', 'merge'].flatMap((existing) => [
+        () => items.addAll([row], { existing }),
+        () => items.addAll([row], { existing, by: 'id' }),
+      ]),
+      () => db.transaction((tx) => tx.add(items, row)),
+      () => db.transaction((tx) => tx.insert(items, row)),
+      () => db.transaction((tx) => tx.put(items, 'Ab', row)),
+      () => db.transaction((tx) => tx.patch(items, 'Ab', { n: 3 }, { create: true })),
+      () => db.transaction((tx) => tx.upsert(items, ...upsert)),
+    ]) {
+      for (const isStored of [true, false]) {
+        await Promise.all([raw.put('ab', { n: 2 }), isStored ? raw.put('Ab', { n: 1 }) : raw.delete('Ab')]);
+        const error = await write().then(() => undefined, (thrown) => thrown);
+        if (error) assert.match(error.message, /normalizes the id "Ab"|lack a normalization|in the key's "id"|already|no document/, `${write}`);
+        const expected = error ? (isStored ? 1 : undefined) : 3;
+        assert.deepEqual([(await raw.get('Ab'))?.n, (await raw.get('ab')).n], [expected, 2], `${write}`);
+      }
+    }
+  }
+});
+
+test('an intersection of strict objects takes only the fields of its sides', async () => {
+  const inner = z.strictObject({ n: z.int() }).optional();
+  const model = z.strictObject({ a: z.int(), inner }).and(z.strictObject({ b: z.int() }));
+  const [items, raw, db] = open('sides', model);
+  const known = { a: 1, b: 2, inner: { n: 1 } };
+  await items.put('a', known);
+  for (const unknown of [{ c: 3 }, { inner: { n: 1, c: 3 } }]) {
+    await assert.rejects(items.add({ ...known, ...unknown }), UNFIT);
+    await assert.rejects(items.patch('a', unknown), UNFIT);
+    await assert.rejects(db.transaction((tx) => tx.patch(items, 'a', unknown)), UNFIT);
+  }
+  await assert.rejects(items.patch('a', { inner: setTo({ n: 1, c: 3 }) }), UNFIT);
+
+  // A newer program's fields do not stop a patch, and a loose side takes any field.
+  await raw.patch('a', { c: 3, inner: { c: 3 } });
+  assert.deepEqual(await items.patch('a', { inner: { n: 2 } }), { id: 'a', ...known, c: 3, inner: { n: 2, c: 3 } });
+  const [loose] = open('sides', z.strictObject({ a: z.int() }).and(z.looseObject({})));
+  assert.equal((await loose.add({ a: 1, c: 3 })).c, 3);
+});
+
+test("zod/mini runs an object's and an array's own rules", async () => {
+  const tags = mini.array(mini.string()).check(mini.overwrite((all) => [...all].sort()), mini.maxLength(2, 'Too many'));
+  const isOrdered = mini.refine(({ low, high }) => low <= high, { path: ['high'], error: 'It is too low' });
+  const [items] = open('mini', mini.object({ id: mini.string(), low: mini.int(), high: mini.int(), tags }).check(isOrdered));
+  const { id, ...added } = await items.add({ low: 1, high: 2, tags: ['b', 'a'], note: 'kept' });
+  assert.deepEqual(added, { low: 1, high: 2, tags: ['a', 'b'], note: 'kept' });
+  await assert.rejects(items.patch(id, { low: 3 }), { ...UNFIT, message: /"high" does not fit the model. It is too low/ });
+  await assert.rejects(items.patch(id, { tags: ['a', 'b', 'c'] }), { ...UNFIT, message: /"tags".*Too many/ });
+  const [slow] = open('mini', mini.object({}).check(mini.refine(async () => true)));
+  await assert.rejects(slow.add({}), /asynchronous refinement/);
 });
 
 test('records, tuples, intersections, jobs and zod/mini obey their rules', async () => {

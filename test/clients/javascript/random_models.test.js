@@ -7,10 +7,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { z } from 'zod';
 import { Coracle, include, increment } from '../../../sdk/js/coracle.js';
 import { withCluster } from '../lib/cluster.js';
 import { Dice, SEED } from '../lib/random.js';
+import { z } from '../lib/zod.js';
 
 const MODELS = Number(process.env.CORACLE_RANDOM_MODELS ?? 40);
 const cluster = withCluster(['--nodes=1']);

@@ -32,6 +32,10 @@ const articles = pg.pgTable('articles', {
   topics: pg.text().array(),
   written: pg.timestamp().notNull().defaultNow(),
 });
+const Article = createSelectSchema(articles);
+const nullByDefault = Object.fromEntries(
+  ['fee', 'views', 'layout', 'topics'].map((name) => [name, Article.shape[name].nullable().default(null)]),
+);
 const Money = z.object({ cents: z.int().default(0), currency: text.length(3).default('EUR') }).meta({ id: 'Money' });
 const Comment = z.object({
   posted: z.date().default(() => new Date()),
@@ -98,10 +102,9 @@ const STORED = {
     { since: AT }, { port: 80 }, [80]],
   wallet: [{ units: z.bigint().default(0n), cap: z.bigint().default(2n ** 60n), memo: z.json().default(null) },
     {}, { units: 0n, cap: 2n ** 60n, memo: null }, [0, null]],
-  drizzleInsert: [createInsertSchema(articles).omit({ id: true }), { slug: 'a', written: AT, views: 5n }, {}, []],
   drizzleExtended: [
-    createSelectSchema(articles).omit({ id: true }).extend({ stage: z.enum(['draft', 'live']).default('draft'), written: createdAt(z.date()) }),
-    { slug: 'a' }, { stage: 'draft', fee: null, views: null, layout: null, topics: null, written: Date }, ['draft', null]],
+    Article.omit({ id: true }).extend({ ...nullByDefault, stage: z.enum(['draft', 'live']).default('draft'), written: createdAt(z.date()) }),
+    { slug: 'a', views: 5n }, { stage: 'draft', fee: null, layout: null, topics: null, written: Date }, ['draft', null, null, null, null]],
 };
 
 // The fields or the model, and what the declaration says in a warning or an error.
@@ -115,7 +118,8 @@ const NAMED = {
   twin: [{ left: sharedKey.meta({ default: null }), right: sharedKey }, /"right" would become null/],
   birthday: [{ on: z.instanceof(Date) }, /"on".*z\.date\(\)/],
   tenant: [{ id: z.uuid() }, /id.* is a UUID/],
-  drizzleSerial: [createSelectSchema(articles), /id.* must be an integer/],
+  drizzleInsert: [createInsertSchema(articles), /Repeat the default of stage, fee, views, layout, topics, written/],
+  drizzleSerial: [Article.extend(nullByDefault), /id.* must be an integer/],
   meeting: [{ begins: z.iso.datetime({ precision: 0 }) }, /begins.*precision/],
   signup: [{ people: z.array(z.object({ mail: text.transform((mail) => mail.trim()) })) }, /"people\.\*\.mail".*\.pipe\(/],
   attachment: [{ bytes: z.instanceof(Uint8Array).optional() }, /"bytes".*z\.instanceof/],
@@ -159,16 +163,21 @@ for (const [name, [fields, advice]] of Object.entries(NAMED)) {
   });
 }
 
-test("drizzle-zod drops a column's default, and extend() repeats it, as the manual says", async () => {
+test("a model of drizzle-zod must repeat a column's default, before a write or a table can leave it out", async () => {
   const posts = pg.pgTable('posts', { likes: pg.integer().default(0) });
-  const models = [createInsertSchema(posts), createSelectSchema(posts), createSelectSchema(posts).extend({ likes: z.int().default(0) })];
-  const likes = [];
-  for (const [index, model] of models.entries()) {
+  const lost = { name: 'TypeError', message: /drizzle-zod.*Repeat the default of likes/ };
+  for (const [index, model] of [createInsertSchema(posts), createSelectSchema(posts)].entries()) {
     const collection = open(`posts${index}`, model);
-    await collection.schema(model, { table: true });
-    likes.push((await collection.add({})).likes);
+    await assert.rejects(collection.schema(model, { table: true }), lost);
+    await assert.rejects(collection.add({}), lost);
+    await assert.rejects(collection.put('a', {}), lost);
+    await assert.rejects(collection.patch('a', {}, { create: true }), lost);
+    assert.equal((await collection.add({ likes: null })).likes, null);
+
+    const repeated = model.extend({ likes: model.shape.likes.default(0) });
+    await collection.schema(repeated, { table: true });
+    assert.equal((await open(collection.name, repeated).add({})).likes, 0);
   }
-  assert.deepEqual(likes, [undefined, null, 0]);
 });
 
 test("the model fills an enum's record and a tuple's end as zod does, though the table cannot", async () => {

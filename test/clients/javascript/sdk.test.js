@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -84,7 +84,7 @@ test('the npm package, from an archive and from a git URL', async () => {
     for (const file of ['run.js', 'check.ts']) writeFileSync(join(folder, file), program);
     assert.equal(run(folder, process.execPath, 'run.js'), '1');
     assert.equal(run(folder, process.execPath, '--print', "require('coracle/keyv').default.name"), 'KeyvCoracle');
-    assert.equal(installed.peerDependencies, undefined, 'npm would fetch them, even optional ones');
+    assert.deepEqual(readdirSync(join(folder, 'node_modules')).filter((each) => !each.startsWith('.')), ['coracle']);
     run(folder, `${tools}/tsc`, '--strict', '--noEmit', '--module', 'nodenext', 'check.ts');
   }
 });
