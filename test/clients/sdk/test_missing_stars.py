@@ -16,7 +16,7 @@ def test_a_name_looks_into_an_array(connect, cluster, name):
     assert stored(cluster, name) == TEAMS[:1]
 
 
-def test_indexes_and_searches_point_it_out(connect, name):
+def test_indexes_and_searches_point_it_out(connect, language, name):
     client = connect()
     call, fail = methods_of(client, name)
     call("add_all", TEAMS[::-1])
@@ -24,6 +24,9 @@ def test_indexes_and_searches_point_it_out(connect, name):
     call("declare_search", {"members.*.user": 1})
     assert client.warnings() == []
     assert fail("index", ["id", "members.n"], unique=True)["code"] == "array_in_path"
-    call("declare_search", {"members.user": 1})
-    (warning,) = client.warnings()
-    assert "write members.*.user." in warning
+    if language == "python":
+        call("declare_search", {"members.user": 1})
+        (advice,) = client.warnings()
+    else:
+        advice = fail("declare_search", {"members.user": 1})["message"]
+    assert "write members.*.user." in advice
