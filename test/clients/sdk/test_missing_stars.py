@@ -24,7 +24,7 @@ def test_indexes_and_searches_point_it_out(connect, language, name):
     call("declare_search", {"members.*.user": 1})
     assert client.warnings() == []
     assert fail("index", ["id", "members.n"], unique=True)["code"] == "array_in_path"
-    if language == "python":
+    if language != "js":
         call("declare_search", {"members.user": 1})
         (advice,) = client.warnings()
     else:
