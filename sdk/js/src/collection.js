@@ -13,7 +13,7 @@ import { importDocuments } from './import.js';
 import { live } from './live.js';
 import { fetchPage } from './matches.js';
 import {
-  MODEL_KEY, checkWithCreationTime, fillForAdd, fillForPut, hasModelWithRules, modelOf, reviveDocument,
+  MODEL_KEY, checkWithCreationTime, fillForAdd, fillForPut, modelOf, needsReplacedDocument, reviveDocument,
 } from './model.js';
 import { encodeModelPatch } from './model_patch.js';
 import {
@@ -139,7 +139,7 @@ export class Collection {
   async put(id, given, options) {
     const checked = checkOptions(CALLS.put, options);
     const document = documentOf(fillForPut(this, id, given));
-    if (!hasModelWithRules(this) || isOn(checked.ifMissing)) return this.#put(id, document, checked);
+    if (!needsReplacedDocument(this, document) || isOn(checked.ifMissing)) return this.#put(id, document, checked);
     return putChecked(this.#db, this, id, document, checked, (whole, conditions) => this.#put(id, whole, conditions));
   }
 
@@ -180,7 +180,7 @@ export class Collection {
         if (!changed) throw new TypeError('The function of update() must return the new document.');
         const filled = documentOf(fillForPut(this, id, changed));
         if (!original) checkWithCreationTime(modelOf(this), reply.body, filled);
-        const document = original ? withUnknownFields(modelOf(this), original, filled) : filled;
+        const document = original ? withUnknownFields(modelOf(this), original, filled, true) : filled;
         if (await turn.giveWay([key])) continue;
         try {
           const stored = await this.#put(id, document, { ifRevision: revisionOf(reply), ...writing });

@@ -22,13 +22,15 @@ import { ImportSender, LOST_FAILURE, LOST_SUCCESS } from './import_sender.js';
 import { parse, stringify } from './json.js';
 import { fetchPage } from './matches.js';
 import {
-  fillForAdd, hasModelWithRules, hasSerialModel, idForModel, missingIdViolation, modelOf, refusesUlids,
+  fillForAdd, hasModelWithRules, hasSerialModel, idForModel, missingIdViolation, modelOf, needsReplacedDocument,
+  refusesUlids, requireSameId,
 } from './model.js';
 import { encodeChecked, encodeModelPatch, storesNull } from './model_patch.js';
 import { completeTestOf } from './model_quick.js';
 import { COUNT, FIELD_NAMES, ID, TIMESTAMPS, check, checkOptions, describeValue, optionsOf } from './options.js';
 import { isEqual } from './patch.js';
 import { allPages, listQuery } from './queries.js';
+import { hasRoundedAny, holdsRounded } from './rounded.js';
 import { schemaKindsOf } from './schema_kinds.js';
 import { reserveIds } from './serial.js';
 import { backoffMs, newId, now, pause } from './time.js';
@@ -77,6 +79,7 @@ function preparedDocument(collection, given, existing, found) {
   if (found?.status === 404) {
     const filled = fillForAdd(collection, document);
     if (!existing) return { document: filled, needsDocument: false };
+    if (document.id !== undefined) requireSameId(document.id, filled.id);
     // The line itself is only for a document that another client creates meanwhile.
     const merge = { insert: stringify(filled) };
     const insertHasId = filled.id !== undefined;
@@ -92,7 +95,8 @@ function preparedDocument(collection, given, existing, found) {
   if (existing !== 'merge' || document.id === undefined) {
     const filled = fillForAdd(collection, document);
     const replaces = existing === 'replace' && filled.id !== undefined;
-    return { document: filled, needsDocument: replaces && hasModelWithRules(collection) };
+    if (replaces && document.id !== undefined) requireSameId(document.id, filled.id);
+    return { document: filled, needsDocument: replaces && needsReplacedDocument(collection, filled) };
   }
   const changes = copyAsJson(document);
   const { patch, needsDocument } = encodeChecked(collection, changes, check('Its id', ID, document.id));
@@ -202,9 +206,11 @@ async function checkAgainstStored(db, collection, lines, { existing, by, expires
   const found = await readWithExpiry(db, collection.name, ids, signal);
   const documents = new Map(ids.map((id, i) => [String(id), found[i]?.document]));
   const expiring = new Set(found.filter((row) => row?.expires_in > 0).map(({ id }) => String(id)));
-  // A plain model has only asked whether a document is new. Otherwise all lines of an id keep their order.
-  for (const { id, needsDocument } of hasModelWithRules(collection) ? lines : []) {
-    if (needsDocument) writtenSingly.add(String(id));
+  // A plain model may only have asked whether a document is new. Otherwise all lines of an id keep their order.
+  const keepsParts = (/** @type {string} */ text) =>
+    hasModelWithRules(collection) || (hasRoundedAny() && holdsRounded(parse(text)));
+  for (const { id, needsDocument, text } of lines) {
+    if (needsDocument && keepsParts(text)) writtenSingly.add(String(id));
   }
 
   for (const [index, line] of lines.entries()) {
@@ -469,7 +475,7 @@ function withProgress(cause, lines) {
  *  @param {Collection} collection @param {object[]} rows */
 function needNothingOfModel(collection, rows) {
   if (!modelOf(collection)) return true;
-  if (hasModelWithRules(collection) || needsOwnNumbers(collection)) return false;
+  if (hasModelWithRules(collection) || needsOwnNumbers(collection) || holdsRounded(rows)) return false;
   return rows.every(completeTestOf(modelOf(collection)));
 }
 
@@ -541,7 +547,8 @@ async function findIds(db, collection, target, key, documents) {
 async function linesOfDocuments(db, collection, target, documents) {
   const { key, options: { existing } } = target;
   // A model treats a new document and a stored one differently. A generator may reuse its document, so each is copied.
-  const dependsOnStored = existing === 'merge' || (existing === 'replace' && hasModelWithRules(collection));
+  const mayKeepParts = hasModelWithRules(collection) || hasRoundedAny();
+  const dependsOnStored = existing === 'merge' || (existing === 'replace' && mayKeepParts);
   const findsFirst = key && modelOf(collection) && (dependsOnStored || needsOwnNumbers(collection));
   const rows = findsFirst ? Array.from(documents, (given) => ({ ...newDocumentOf(given) })) : documents;
   const found = findsFirst ? await findIds(db, collection, target, key, rows) : [];

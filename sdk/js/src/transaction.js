@@ -11,8 +11,8 @@ import { documentReviver, encodeJoins, relatedCollections } from './joins.js';
 import { stringify } from './json.js';
 import { relatedTo } from './matches.js';
 import {
-  MODEL, MODEL_KEY, checkGeneratedId, fillForAdd, fillForPut, hasModelWithRules, hasSerialModel, idForModel, jobModel,
-  modelOf, reviveDocument,
+  MODEL, MODEL_KEY, checkGeneratedId, fillForAdd, fillForPut, hasSerialModel, idForModel, jobModel, modelOf,
+  needsReplacedDocument, reviveDocument,
 } from './model.js';
 import { checkPatched, encodeModelPatch, replacesObjectsInArray, withUnknownInArrays } from './model_patch.js';
 import { trustedFilter } from './operators.js';
@@ -600,7 +600,7 @@ export class Transaction {
     }
     const body = copyAsJson(documentOf(fillForPut(collection, id, document)));
     const { ifMissing } = checkOptions(OPERATIONS.put, options);
-    if (!hasModelWithRules(collection) || isOn(ifMissing) || this.#isSent) {
+    if (!needsReplacedDocument(collection, body) || isOn(ifMissing) || this.#isSent) {
       this.#append('put', collection, idPath, body, options);
       return;
     }
