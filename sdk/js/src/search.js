@@ -1,6 +1,6 @@
 // The calls that declare which fields of a collection `match` searches.
 
-import { CoracleError, hasCode, warnOnce } from './errors.js';
+import { hasCode, warnOnce } from './errors.js';
 import { TEXT, check, checkOptions, isPlainObject, optionsOf } from './options.js';
 
 /** @import * as api from '../coracle.js' */
@@ -33,16 +33,7 @@ export async function declareSearch(db, collection, fields, given) {
   const options = checkOptions(DECLARE_SEARCH, given);
   check('The first argument of declareSearch()', WEIGHTS, fields);
   const reply = await requestSearch(db, collection, 'PUT', options, { fields, language: options.language });
-  const warning = reply?.body?.warning;
-  if (!warning) return;
-
-  // Without the path into the elements, `match` would miss their words.
-  const [, intoElements] = /For the elements, write (.*)\.$/.exec(warning) ?? [];
-  if (intoElements && !Object.hasOwn(Object(fields), intoElements)) {
-    const detail = `The search of "${collection.name}" is declared, but misses words. ${warning} Then declare it again.`;
-    throw new CoracleError({ code: 'array_in_path', detail });
-  }
-  warnOnce(`declareSearch() in "${collection.name}": ${warning}`);
+  if (reply?.body?.warning) warnOnce(`declareSearch() in "${collection.name}": ${reply.body.warning}`);
 }
 
 /** @param {Coracle} db @param {Collection} collection @param {api.Abortable} [options] */

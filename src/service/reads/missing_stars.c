@@ -18,17 +18,20 @@ struct sample {
   size_t budget;
 };
 
+static void describe_missing_stars(const struct json_path *path, uint64_t stars, struct bytes *out) {
+  bytes_append_string(out, "The path ");
+  json_path_append(path, 0, out);
+  bytes_append_string(out, " finds nothing where it leads through an array. For the elements, write ");
+  json_path_append(path, stars, out);
+  bytes_append_string(out, ".");
+}
+
 /* Returns true if it has appended the warning. */
 static bool warn_of_path(struct sample *s, const struct json_path *path) {
   const uint64_t stars =
       store_find_missing_stars(replica_store(s->x->replica), s->collection, path, &s->budget);
-  if (stars == 0) return false;
-  bytes_append_string(s->warning, "The path ");
-  json_path_append(path, 0, s->warning);
-  bytes_append_string(s->warning, " finds nothing where it leads through an array. For the elements, write ");
-  json_path_append(path, stars, s->warning);
-  bytes_append_string(s->warning, ".");
-  return true;
+  if (stars != 0) describe_missing_stars(path, stars, s->warning);
+  return stars != 0;
 }
 
 /* Appends the name of a field of the object that `name` is likely a misspelling of, if there is one. */
@@ -116,16 +119,59 @@ void warn_of_index(const struct exchange *x, struct slice collection, struct sli
   json_paths_close(&paths);
 }
 
+/* Returns the number of paths. They point into the declaration, which the caller closes. */
+static size_t paths_of_search(struct search_declaration *declaration, struct slice text,
+                              struct json_path paths[SEARCH_FIELDS_MAX]) {
+  struct bytes fault = {0};
+  const size_t n = search_declaration_parse(declaration, text, &fault) ? declaration->paths.n : 0;
+  for (size_t i = 0; i < n; i++) paths[i] = path_joined(&declaration->paths.paths[i], declaration->rests[i]);
+  bytes_close(&fault);
+  return n;
+}
+
 void warn_of_search(const struct exchange *x, struct slice collection, struct slice text, struct bytes *out) {
   struct bytes warning = {0};
   struct sample s = {x, collection, &warning, ARRAY_PATHS_UNITS};
   struct search_declaration declaration;
-  struct bytes fault = {0};
   struct json_path paths[SEARCH_FIELDS_MAX] = {{0}};
-  const size_t n = search_declaration_parse(&declaration, text, &fault) ? declaration.paths.n : 0;
-  for (size_t i = 0; i < n; i++) paths[i] = path_joined(&declaration.paths.paths[i], declaration.rests[i]);
+  const size_t n = paths_of_search(&declaration, text, paths);
   if (!warn_by_schema(&s, paths_fit_search, text)) warn_of_declared(&s, paths, n);
   write_warning_field(out, &warning);
   search_declaration_close(&declaration);
+}
+
+/* Tells whether one of the paths is `path` with these stars. */
+static bool has_starred_path(const struct json_path *paths, size_t n, const struct json_path *path,
+                             uint64_t stars) {
+  struct bytes wanted = {0}, other = {0};
+  json_path_append(path, stars, &wanted);
+  bool is_found = false;
+  for (size_t i = 0; i < n && !is_found; i++) {
+    other.n = 0;
+    json_path_append(&paths[i], 0, &other);
+    is_found = slice_equal(slice_of_bytes(&wanted), slice_of_bytes(&other));
+  }
+  bytes_close(&wanted);
+  bytes_close(&other);
+  return is_found;
+}
+
+bool search_reaches_elements(const struct exchange *x, struct slice collection, struct slice text,
+                             struct error *error) {
+  struct search_declaration declaration;
+  struct json_path paths[SEARCH_FIELDS_MAX] = {{0}};
+  const size_t n = paths_of_search(&declaration, text, paths);
+  struct bytes fault = {0};
+  size_t budget = ARRAY_PATHS_UNITS;
+  for (size_t i = 0; i < n && fault.n == 0; i++) {
+    const uint64_t stars =
+        store_find_missing_stars(replica_store(x->replica), collection, &paths[i], &budget);
+    /* A field that is an object in some documents, and an array in others, needs both paths. */
+    if (stars != 0 && !has_starred_path(paths, n, &paths[i], stars))
+      describe_missing_stars(&paths[i], stars, &fault);
+  }
+  const bool reaches = fault.n == 0 || error_set(error, PROBLEM_INVALID_SEARCH, "%s", bytes_text(&fault));
   bytes_close(&fault);
+  search_declaration_close(&declaration);
+  return reaches;
 }

@@ -11,4 +11,8 @@ void warn_of_index(const struct exchange *, struct slice collection, struct slic
 void warn_of_search(const struct exchange *, struct slice collection, struct slice declaration,
                     struct bytes *out);
 
+/* A search with such a path would miss words, so a new one is refused. Returns false and sets the error. */
+bool search_reaches_elements(const struct exchange *, struct slice collection, struct slice declaration,
+                             struct error *);
+
 #endif

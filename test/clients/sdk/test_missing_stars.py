@@ -16,7 +16,7 @@ def test_a_name_looks_into_an_array(connect, cluster, name):
     assert stored(cluster, name) == TEAMS[:1]
 
 
-def test_indexes_and_searches_point_it_out(connect, language, name):
+def test_indexes_and_searches_point_it_out(connect, name):
     client = connect()
     call, fail = methods_of(client, name)
     call("add_all", TEAMS[::-1])
@@ -24,9 +24,10 @@ def test_indexes_and_searches_point_it_out(connect, language, name):
     call("declare_search", {"members.*.user": 1})
     assert client.warnings() == []
     assert fail("index", ["id", "members.n"], unique=True)["code"] == "array_in_path"
-    if language != "js":
-        call("declare_search", {"members.user": 1})
-        (advice,) = client.warnings()
-    else:
-        advice = fail("declare_search", {"members.user": 1})["message"]
-    assert "write members.*.user." in advice
+    refusal = fail("declare_search", {"members.user": 1})
+    assert refusal["code"] == "invalid_search" and "write members.*.user." in str(refusal)
+    assert call("count", {}, match="ada") == 1
+
+    call("put", "c", {"members": {"user": "ada"}})
+    call("declare_search", {"members.user": 1, "members.*.user": 1})
+    assert call("count", {}, match="ada") == 2
