@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, get_origin
 
 from .errors import Document, _is_from_signal
 from .keywords import _field_keywords
-from .layouts import _has_own_init, _layout_of
+from .layouts import _layout_of
 from .loading import _has_id_alias
 from .models import _attempt, _is_model, _pydantic_dumps, _with_own_forms
 from .paths import _ABSENT
@@ -50,14 +50,17 @@ class _TableRules:
         self._model = model
         self.warnings: list[str] = []
         self._refusals: list[str] = []
-        self._filled_by_code: dict[type, dict[str, None]] = {}  # the fields that each model's own code may fill
+        self._filled_by_code: dict[str, None] = {}  # an ordered set of fields
 
     def refusals(self) -> list[str]:
         """A validator may give a missing field another value than its default. The table would hide that for good."""
-        return self._refusals + [
-            f"A before-validator or __init__() of {model.__name__} may fill {', '.join(fields)} in another way than a "
-            "table would. Declare the table from a base class without that code, in which the fields that it fills are "
-            f"required. {_CONSTANT_ADVICE}" for model, fields in self._filled_by_code.items()
+        if not self._filled_by_code:
+            return self._refusals
+        return [
+            *self._refusals,
+            f"A before-validator or __init__() may fill {', '.join(self._filled_by_code)} in another way than a table "
+            "would. Declare the table from a base class without that code, in which the fields that it fills are "
+            f"required. {_CONSTANT_ADVICE}",
         ]
 
     def apply(self, field: _DeclaredField, holder: Document) -> None:
@@ -83,10 +86,10 @@ class _TableRules:
         if not is_timestamp and "default" not in schema and _is_filled_by_sql(field.owner, field.name):
             self._refuse(field, f"is set by SQL, which Coracle does not run. {_advice_for_sql(field)}")
         is_filled = field.default is not _ABSENT or field.factory is not None or _names_null(schema)
-        if is_filled and not is_timestamp and "default" not in schema:
-            for model in filter(_has_before_validator, dict.fromkeys((field.owner, self._model))):
-                self._filled_by_code.setdefault(model, {})[f"{field.owner.__name__}.{field.name}"] = None
-                return
+        is_behind_validator = field.name in _layout_of(self._model).names_behind_raw_validators
+        if is_filled and is_behind_validator and not is_timestamp and "default" not in schema:
+            self._filled_by_code[f"{field.owner.__name__}.{field.name}"] = None
+            return
 
         # A default in the schema comes from json_schema_extra.
         if "default" in schema or (field.default is _ABSENT and field.factory is None):
@@ -191,17 +194,6 @@ def _forbid_null(schema: Document) -> None:
         schema.update(others[0])
     elif others:
         schema["anyOf"] = others
-
-
-def _has_before_validator(model: Any) -> bool:
-    """Tells whether the program's code gets a whole object before its defaults, and so sees that a field is missing."""
-    if not dataclasses.is_dataclass(model) and _has_own_init(model):
-        return True
-    if hasattr(model, "__pydantic_decorators__"):
-        decorators = model.__pydantic_decorators__
-        validators = [*decorators.model_validators.values(), *decorators.root_validators.values()]
-        return any(each.info.mode != "after" for each in validators)
-    return bool(getattr(model, "__pre_root_validators__", ()))
 
 
 # ---- Constant defaults

@@ -14,6 +14,7 @@ from .calls import _R
 from .errors import Document
 from .field_rules import _rules_of
 from .filters import _JUNCTIONS, _encode_relation, _filtered_collections
+from .layouts import _Layout, _layout_of
 from .loading import _load_document
 from .microseconds import _for_related
 from .models import _is_model
@@ -115,8 +116,7 @@ class _Joining(_AddedFields):
         if self._has_relationships:
             self.model = into or getattr(collection, "_model", None)
         self._is_sql_table = _is_sql_table(self.model)
-        if self.model is None:
-            _refuse_unmasking(collection, self._join)
+        _refuse_unmasking(collection, self._join, _layout_of(self.model))
         self.require_fields(None)  # A join may choose fields too.
         # No validator of the collection's model knows these values, so `into` does not help.
         for name in self.expressions:
@@ -205,21 +205,33 @@ def _with_texts(value: Any, time_format: _TimeFormat) -> object:
     return _encode_other(time_format, value) if isinstance(value, datetime) else value
 
 
-def _refuse_unmasking(collection: object, join: Any) -> None:
-    """Takes a valid join whose results are dicts. No validator runs on these, so nothing would mask their values."""
-    def refusal(masking: object) -> TypeError:
-        name = _collection_name(masking)
-        return TypeError(
-            f'join and compute give dicts, which would show the masked fields of "{name}". Pass `into` with a model '
-            f'that masks them, or use db["{name}"] to get the stored values.'
-        )
+def _refuse_unmasking(collection: object, join: Any, layout: _Layout, fields: object = None) -> None:
+    """Takes a valid join, and the layout of what its documents become. Only that model's validators run on them."""
+    for rule in _rules_of(collection).masked:
+        chosen = {path[0] for path in _listed_paths(_fields("fields", fields)) if path}
+        if (not chosen or rule[0] in chosen) and _shows_as_stored(layout, rule):
+            name = _collection_name(collection)
+            raise TypeError(
+                f'The read would show the masked fields of "{name}", since no validator gets "{".".join(rule)}". Pass '
+                f'`into` with a model that masks or lacks them, or use db["{name}"] to get the stored values.'
+            )
 
-    if _rules_of(collection).masked:
-        raise refusal(collection)
-    for part in (join or {}).values():
+    for name, part in (join or {}).items():
         [kind] = part.keys() & _JOIN_KINDS
-        if kind in _DOCUMENT_KINDS:
-            _refuse_unmasking(part[kind], part.get("join"))
+        # A class may mask the whole join, or lack it. SQLModel reads a relationship with the related class.
+        if kind in _DOCUMENT_KINDS and not (layout.own_fields and (layout.has_own_code or layout.hides(name))):
+            inner = layout.child(name)
+            is_array = any(choice.elements and choice.kind != "dict" for choice in inner.choices)
+            _refuse_unmasking(part[kind], part.get("join"), inner.child("*") if is_array else inner, part.get("fields"))
+
+
+def _shows_as_stored(layout: _Layout, path: _Steps) -> bool:
+    """Tells whether the value reaches the program without passing a validator or a serializer."""
+    for step in path:
+        if layout.has_own_code or (layout.own_fields and not layout.named(step) and layout.hides(step)):
+            return False
+        layout = layout.child(step)
+    return not layout.alters_values
 
 
 def _has_masked_total(join: Any, names: Iterable[str]) -> bool:

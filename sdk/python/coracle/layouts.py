@@ -119,6 +119,17 @@ class _Layout:
         return any(layout.extra == "forbid" for layout in self._reach(True))
 
     @functools.cached_property
+    def has_own_code(self) -> bool:
+        """Like alters_values, but without the code of its parts."""
+        return any(not each.traits.isdisjoint(("validator", "serializer")) for each in self._reach(False))
+
+    @functools.cached_property
+    def names_behind_raw_validators(self) -> set[str]:
+        """The program's code sees whether these fields are missing. That of a dataclass gets their defaults."""
+        raw = [each for each in self._reach(True) if "raw validator" in each.traits and each.kind != "dataclass"]
+        return {field.name for each in raw for field in each.deep_fields}
+
+    @functools.cached_property
     def has_strict_types(self) -> bool:
         return any(layout.is_strict for layout in self._reach(True))
 

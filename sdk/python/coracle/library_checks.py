@@ -82,9 +82,7 @@ def _pydantic_findings(pydantic: Any, describe: _Describe) -> _Findings:
         yield "validators", has_trait("raw validator", check=pydantic.root_validator(pre=True)(unchanged))
         return
 
-    before = model({}, check=pydantic.model_validator(mode="before")(unchanged))
-    modes = [each.info.mode for each in before.__pydantic_decorators__.model_validators.values()]
-    yield "validators", modes == ["before"] and "raw validator" in describe(before).deep_traits
+    yield "validators", has_trait("raw validator", check=pydantic.model_validator(mode="before")(unchanged))
     yield "validators", has_trait("validator", check=pydantic.field_validator("n")(unchanged))
     yield "validators", has_trait("validator", model_post_init=lambda self, _: None)
     yield "validators", has_trait("validator", __init__=lambda self: None)

@@ -17,7 +17,7 @@ from .field_rules import _FieldRules, _rule_path
 from .layouts import _layout_of
 from .models import _SCALARS, _is_model, _key_text
 from .paths import _ABSENT, _Path, _all_parts, _leaves, _value_at, _with_value, _with_values
-from .places import _altered_paths
+from .places import _altered_paths, _place_at
 from .round_trips import _fields_of
 
 
@@ -29,7 +29,7 @@ def _with_masked_values(rules: _FieldRules, edit: _Edit, document: Document) -> 
     masks = _masks_of(rules, edit, document)
 
     # The elements of an array have no other identity than their positions.
-    shifted = {mask for mask, paths in masks.items() if any(_is_in_resized_array(edit, path) for path in paths)}
+    shifted = {mask: path for mask, paths in masks.items() for path in paths if _is_in_resized_array(edit, path)}
     # These masks hide no value that the write removes.
     kept = {
         mask for mask, paths in masks.items()
@@ -40,7 +40,7 @@ def _with_masked_values(rules: _FieldRules, edit: _Edit, document: Document) -> 
     for path, given in (part for part in _all_parts(edit.given) if rules.is_masked(part[0])):
         mask, stored = _mask_key(path, given), _value_at(edit.old, path)
         if mask in shifted:
-            raise _moved_mask_error(rules, path)
+            raise _moved_mask_error(rules, shifted[mask])
         if edit.is_untouched(path):
             continue
         if path in masks.get(mask, ()) and _stays_in_place(edit, path):
@@ -101,6 +101,21 @@ def _stays_in_place(edit: _Edit, path: _Path) -> bool:
 
 def _has_fewer_parts(shown: Any, stored: Any) -> bool:
     return isinstance(shown, (list, dict)) and isinstance(stored, (list, dict)) and len(shown) < len(stored)
+
+
+def _refuse_masked_assignments(rules: _FieldRules) -> None:
+    """With validate_assignment, a new value becomes a mask at once. It would often look like the unchanged old one."""
+    for rule in rules.masked:
+        owner = _place_at(rules.model, rule).owner
+        if hasattr(owner, "model_config"):
+            validates = owner.model_config.get("validate_assignment")
+        else:
+            validates = hasattr(owner, "parse_obj") and owner.__config__.validate_assignment
+        if validates and "validator" in _layout_of(owner).deep_traits:
+            raise ValueError(
+                f'{owner.__name__} has validate_assignment, which would mask a new "{".".join(rule)}" before it is '
+                "stored. Nothing was written. Use patch(), or give the collection a model without that option."
+            )
 
 
 def _moved_mask_error(rules: _FieldRules, path: _Path) -> ValueError:

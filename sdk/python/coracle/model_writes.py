@@ -42,7 +42,8 @@ from .field_rules import _FieldRules, _rule_path
 from .layouts import _Layout, _layout_of
 from .loading import _load_document
 from .masks import (
-    _Serialized, _masked_attributes, _refuse_blank_masks, _refuse_new_masks, _serialized_values, _with_masked_values,
+    _Serialized, _masked_attributes, _refuse_blank_masks, _refuse_masked_assignments, _refuse_new_masks,
+    _serialized_values, _with_masked_values,
 )
 from .merges import _given_fields, _is_unset, _Merge
 from .models import _attempt
@@ -416,6 +417,8 @@ class _StoredDocument:
             return _rule_path(self._model, path) in text_fields
 
         has_masks = self._rules.masked and self._layout.alters_values
+        if has_masks and old and type(instance) is self._model:
+            _refuse_masked_assignments(self._rules)
         if old and (has_masks or any(len(path) > 1 for path in self._before.unknown)):
             after = _InstanceState(instance, given, self._before.unknown)
             edit = _Edit(self._model, old, self._before, after, document, self._shown, self._json)
@@ -441,6 +444,10 @@ class _StoredDocument:
         complete = self._with_defaults(document, dump, fills_none)
         if compares:
             shown = self._json(dump if complete == document else self._dump(self._read_or_explain(complete)))
+            # A validator may take a missing field for an old format, which the stored default would hide.
+            for path in _altered_paths(self._model, self._json(dump), shown) if complete != document else ():
+                if not self._rules.has_rule(path):
+                    raise self._needs_rule(path)
             self._require_rules(self._json(old), self._json(complete), self._json(given), shown, gives)
         return complete
 

@@ -92,10 +92,13 @@ def _unread_path_in_field(field: _Field, projection: _Projection) -> _Path | Non
     if field.stored in projection.joins and not (nested or field.layout.deep_fields):
         return None  # A dict may take what a join has chosen, since that is not stored in the document.
 
-    # A default would hide that the document has the value under another name. Without one, the model raises.
-    sources = [(field.stored,), *field.inputs] if field.is_required else nested or [(field.stored,)]
-    source = next((path for path in sources[::-1] if projection.at(path).paths), sources[0])
-    if not projection.at(source).paths:
-        return tuple(map(str, source))
-    inner = _unread_path(field.layout, projection.at(source))
-    return None if inner is None else (*map(str, source), *inner)
+    # A default would hide a value under a name that was not read. Without a default, the model raises then.
+    aliases = [path for path in field.inputs if path != (field.name,)]
+    sources = list(dict.fromkeys(aliases if nested else [(field.stored,), *aliases]))
+    if field.is_required:
+        sources = [path for path in (*sources, *field.inputs) if projection.at(path).paths][:1] or sources
+    for source in sources:
+        inner = _unread_path(field.layout, projection.at(source)) if projection.at(source).paths else ()
+        if inner is not None:
+            return (*map(str, source), *inner)
+    return None

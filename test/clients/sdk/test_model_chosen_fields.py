@@ -184,6 +184,19 @@ def test_fields_have_their_stored_names(plain):
 
 
 @needs_pydantic_2
+@pytest.mark.parametrize("alias", ["fullName", ("name", "fullName")])
+def test_a_default_hides_no_other_name(plain, alias):
+    class Person(BaseModel):
+        name: str = Field("none", validation_alias=alias if isinstance(alias, str) else pydantic.AliasChoices(*alias))
+
+    plain.put("a", {"fullName": "Ada"})
+    for fields, unread in (("name", "fullName"), ("fullName", "name")):
+        with pytest.raises(TypeError, match=f'has "{unread}"'):
+            plain.first({}, fields=fields, into=Person)
+    assert plain.first({}, fields="name,fullName", into=Person).name == "Ada"
+
+
+@needs_pydantic_2
 def test_a_field_that_is_read_from_another_place(plain, notes):
     class Row(BaseModel):
         title: str = Field(validation_alias="text")

@@ -97,6 +97,25 @@ def test_a_write_converts_an_old_document_once(of, plain, rules, write):
     assert plain.get("oar") == stored
 
 
+def test_a_stored_default_does_not_hide_an_old_format(of, plain):
+    class Fare(BaseModel):
+        price: int
+        version: int = 2
+
+        @before_validation
+        def to_cents(cls, old):
+            return old if "version" in old else {"price": old["price"] * 100}
+
+    for write in (of(Fare).add, lambda new: of(Fare).put("a", new), lambda new: of(Fare).add_all([new])):
+        with pytest.raises(ValueError, match='changes "price"'):
+            write({"price": 3})
+    assert plain.count() == 0
+    assert of(Fare, derived="price").put("a", {"price": 3}).price == plain.get("a")["price"] == 300
+
+    plain.put("a", {"price": 3})
+    assert of(Fare).patch("a", {"price": increment(50)}).price == plain.get("a")["price"] == 350
+
+
 def test_an_update_converts_within_a_dataclass_and_an_array(of, plain):
     @dataclass
     class Cart:

@@ -57,7 +57,7 @@ def test_no_default_hides_another_name(of: Any, plain: Any) -> None:
     assert plain.get("a") == stored
 
 
-@pytest.mark.filterwarnings("ignore:.*(root_validator|allow_reuse)")
+@pytest.mark.filterwarnings("ignore:.*(validator|allow_reuse)")
 @pytest.mark.parametrize("validator", [before_validation, root_validator])
 def test_no_default_hides_the_value_of_a_validator(of: Any, plain: Any, validator: Any) -> None:
     class Fields(BaseModel):
@@ -74,9 +74,13 @@ def test_no_default_hides_the_value_of_a_validator(of: Any, plain: Any, validato
         def derive(cls, values: Any) -> Any:
             return {derived: values["room"], **values}
 
+    class Hall(BaseModel):
+        lamp: Fields
+        enlarge = pydantic.validator("lamp", pre=True, allow_reuse=True)(lambda cls, lamp: {"size": 2, **lamp})
+
     stored = plain.put("a", {"room": "hall"})
-    for model in (Lamp, create_model("House", lamp=(Lamp, ...))):
-        with pytest.raises(ValueError, match="of Lamp may fill Lamp.label, Lamp.size, Lamp.room .* from a base class"):
+    for model in (Lamp, create_model("House", lamp=(Lamp, ...)), Hall):
+        with pytest.raises(ValueError, match="may fill .*size, [A-Za-z]+.room .* from a base class"):
             fill(plain, model)
     with pytest.raises(CoracleError, match="lack /label"):
         fill(plain, Fields)

@@ -103,6 +103,20 @@ def test_a_serializer_that_encrypts_keeps_its_result(of, plain):
     assert plain.get("a")["card"] == "#3214"
 
 
+@pytest.mark.filterwarnings("ignore:.*validator")
+def test_an_assignment_is_not_masked_in_silence(of, plain):
+    class Payer(pydantic.BaseModel, validate_assignment=True):
+        card: str
+        hide = pydantic.validator("card", allow_reuse=True)(lambda cls, text: MASKS["stars"](text))
+
+    payers, stored = of(Payer, masked="card"), plain.put("a", {"card": "41112222"})
+    with pytest.raises(ValueError, match="validate_assignment.* Use patch"):
+        payers.update("a", lambda old: setattr(old, "card", "55552222") or old)
+    assert plain.get("a") == stored
+    payers.patch("a", {"card": "55552222"})
+    assert plain.get("a")["card"] == "55552222"
+
+
 @dataclass
 class User:
     name: str = ""

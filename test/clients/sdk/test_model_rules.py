@@ -401,3 +401,24 @@ def test_a_join_does_not_reveal_a_masked_field(db: Any, name: str) -> None:
     assert parcels.get("a", join=join, into=Parcel).order.card == "11"
     assert parcels.get("a", join={"order": {"one": db[name], "by": "id"}})["order"] == OPEN
     assert parcels.get("a", join={"orders": {"count": orders, "by": "id"}})["orders"] == 1
+
+
+def test_a_model_without_the_mask_does_not_reveal_it(db: Any, name: str) -> None:
+    def holder(**hints: Any) -> Any:
+        return make_dataclass("Holder", hints.items())
+
+    orders, parcels = db.collection(name, model=Order, **RULES), db[f"{name}-parcels"]
+    orders.add(OPEN)
+    parcels.put("a", {})
+    one, many = {"one": orders, "by": "id"}, {"many": orders, "by": "id"}
+    for read in (
+        lambda: orders.first({}, fields="card", into=holder(card=str)),
+        lambda: parcels.get("a", join={"order": one}, into=holder(order=dict)),
+        lambda: parcels.get("a", join={"order": one}, into=holder(order=Optional[holder(card=str)])),
+        lambda: parcels.get("a", join={"orders": many}, into=holder(orders=list[holder(card=str)])),
+    ):
+        with pytest.raises(TypeError, match="would show the masked fields"):
+            read()
+    assert orders.first({}, fields="paid", into=holder(paid=int)).paid == 0
+    assert parcels.get("a", join={"orders": many}, into=holder(orders=list[Order])).orders[0].card == "11"
+    assert parcels.get("a", join={"order": {**one, "fields": "paid"}}, into=holder(order=dict)).order == {"paid": 0}
