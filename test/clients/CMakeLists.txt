@@ -57,6 +57,7 @@ foreach(name rolling_upgrade mixed_cluster way_back last_answers cursors)
   coracle_suite(${name} MEDIUM OLD COMMAND ${pytest} ${upgrade}/${name}.py)
 endforeach()
 coracle_suite(last_manual MEDIUM COMMAND ${pytest} ../cluster/manual/last_manual.py)
+coracle_suite(last_transactions MEDIUM COMMAND ${pytest} sdk/last_transactions.py)
 
 foreach(debian bookworm trixie)
   coracle_suite(package_${debian} OLD COMMAND ../debian/debian_package.sh ${PROJECT_BINARY_DIR} ${debian})

@@ -62,7 +62,7 @@ export class Claim {
     const path = `${segment(this.#jobs.name)}/${segment(this.job.id)}`;
     const operation = { method: 'delete', path, if_match: `"${this.#revision}"` };
     try {
-      await sendCommit(this.#db, [operation], false, {});
+      await sendCommit(this.#db, [operation], {});
     } catch (error) {
       const isChanged = hasCode(error, 'transaction_failed') && isMismatch(error.problem.problem?.code);
       throw isChanged ? new Conflict(jobLost(this.job.id)) : error;

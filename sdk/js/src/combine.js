@@ -1,32 +1,20 @@
-// Turns several writes to one document into one write with the same effect.
+// Turns several writes to one document into one operation with *ordered writes*, which a node replays.
 //
-// The client usually *folds* them. Patches are joined into one JSON patch where that is exact, so that a counter needs
-// no read. Other writes are replayed here, mostly on the stored document, which the transaction then depends on.
-//
-// Where a node changes the document after each write, the client sends *ordered writes*, which the node replays. These
-// have no conditions and no expiry of their own, so the client works those out in either case.
+// Ordered writes have no conditions and no expiry of their own, so the client works those out. Mostly the first write's
+// conditions serve for all, so that a counter needs no read. Otherwise the client reads the stored document, the
+// *base*, on which the transaction then depends.
 
-import { rejectPaths } from './dotted.js';
-import { copyAsJson, operationsOfMerge, pointerStep } from './encode.js';
 import { Conflict, CoracleError } from './errors.js';
-import { stringify } from './json.js';
-import { isPlainObject } from './options.js';
-import { applyPatch } from './patch.js';
 
 /** @typedef {{expires_in?: number | string, renew?: boolean}} Expiry */
 /** @typedef {Expiry & {method: string, path: string, body: any, if_match?: string, if_none_match?: string,
  *                      create?: boolean, filter?: object, writes?: object[]}} Write */
 /** One write of the program. `index` counts its writes, `called` orders its calls, and `path` names the document.
- *  @typedef {{write: Write, index: number, called: number, path: string, isMerge?: boolean}} WriteStep */
+ *  A patch `isDotted` if only the document tells its names from paths (dotted.js).
+ *  @typedef {{write: Write, index: number, called: number, path: string, isDotted?: boolean}} WriteStep */
 /** A stored document. A missing one has neither field. @typedef {{document?: any, revision?: number}} Base */
 
-const PATCH_OPERATIONS_MAX = 4096;
-export const ORDERED_WRITES_MAX = 1000;
-const TIME_WITH_ZONE = /^\d{4}-\d\d-\d\d[t ]\d\d:[\d:.]+(z|[+-][\d:]+)$/i;
-const TIME_AS_STORED = /^.{10}T.{8}\.\d{3}Z$/;
-// The meaning of such a name in a merge patch depends on the document, or the node would refuse it.
-const SPECIAL_NAME = /^(\d+|-)$|^\$|[.[]/;
-const UPDATE_OPERATOR = /^\$(set|unset|inc|push|addToSet|pop|pull|rename)$/;
+const ORDERED_WRITES_MAX = 1000;
 const UNMET_CONDITIONS = {
   document_not_found: { status: 404, detail: 'There is no document with this id at that point of the transaction.' },
   document_exists: { status: 409, detail: 'A document with this id exists at that point of the transaction.' },
@@ -52,13 +40,6 @@ export function failureOf(step, problem) {
   return new Conflict({ code: 'transaction_failed', status: 409, detail, operation: step.index, problem });
 }
 
-/** @param {any} patch @returns {boolean} */
-const hasSpecialName = (patch) =>
-  isPlainObject(patch) && Object.keys(patch).some((name) => SPECIAL_NAME.test(name) || hasSpecialName(patch[name]));
-
-/** @param {WriteStep} step @returns {any[]} */
-const operationsOfStep = ({ write: { body } }) => (Array.isArray(body) ? body : operationsOfMerge(body));
-
 /** Returns the expiry after a write to an existing document.
  *  @param {Expiry | undefined} expiry undefined while it is the stored one @param {Write} write */
 function expiryAfter(expiry, { method, expires_in, renew }) {
@@ -75,22 +56,6 @@ function unmetCondition({ method, create, expires_in, if_match, if_none_match },
   if (method === 'post' && exists) return 'document_exists';
   const isOutdated = if_match && (!exists || (base && if_match !== `"${base.revision}"`));
   return isOutdated || (if_none_match && exists) ? 'precondition_failed' : undefined;
-}
-
-/** A document without an id gets none, since only the node knows whether that is a number.
- *  @param {any} document which it may change @param {WriteStep} step */
-function patchedBy(document, step) {
-  const [{ body }, id] = [step.write, idOfPath(step.path)];
-  const operator = Object.keys(body).find((name) => UPDATE_OPERATOR.test(name));
-  if (operator) throw new TypeError(`${describeStep(step)} has ${operator}, which is no operator. Name the fields.`);
-  if (step.isMerge) rejectPaths(document, operationsOfStep(step));
-  try {
-    const result = applyPatch({ ...document, id: document.id ?? id }, copyAsJson(body));
-    if ((document.id ?? null) === null && result.id === id) delete result.id;
-    return result;
-  } catch (error) {
-    throw error instanceof CoracleError ? failureOf(step, error.problem) : error;
-  }
 }
 
 /** Follows the conditions and the expiry, which do not depend on the document's fields. `passed` has the steps before
@@ -112,108 +77,62 @@ export function followConditions(steps, base) {
   return { passed: steps, expiry };
 }
 
-/** Returns the document after its writes, or throws the error of the first that fails.
- *  @param {WriteStep[]} steps @param {Base} [base] which is needed if the first write is a patch */
-export function replay(steps, base) {
-  const { passed, failure, expiry } = followConditions(steps, base);
-  let document = base?.document && copyAsJson(base.document);
-  for (const step of passed) {
-    const { method, body } = step.write;
-    const id = document?.id;
-    document = method === 'patch' ? patchedBy(document ?? {}, step) : body && copyAsJson(body);
-    // The id keeps its type.
-    if (document && id !== undefined) document = Object.assign({ id }, document, { id: document.id ?? id });
-  }
-  if (failure) throw failure;
-  return { document, expiry };
-}
-
 /** @param {WriteStep[]} steps */
-const areJoinable = (steps) =>
-  steps.every(({ write }) => write.method === 'patch' && !hasSpecialName(write.body)) &&
-  steps.slice(1).every(({ write }) => !write.if_match && !write.if_none_match) &&
-  steps.flatMap(operationsOfStep).length <= PATCH_OPERATIONS_MAX;
+const areAllPatches = (steps) => steps.every(({ write }) => write.method === 'patch');
 
 /** Without the stored document, the combined write must be able to carry all conditions on it.
  *  @param {WriteStep[]} steps */
 export function needsBase(steps) {
   const [first, ...later] = steps.map(({ write }) => write);
-  if (first.method === 'patch') return !areJoinable(steps);
+  if (first.method === 'patch') {
+    return !areAllPatches(steps) || later.some((write) => write.if_match || write.if_none_match);
+  }
   const hasDelete = steps.some(({ write }) => write.method === 'delete');
   return hasDelete || first.expires_in === 'keep' || later.some((write) => write.if_match);
 }
 
-/** Returns a JSON patch that leaves the bytes of unchanged fields. @param {any} from @param {any} to */
-function differenceOf(from, to) {
-  return Object.keys({ ...from, ...to }).flatMap((field) => {
-    const [path, value] = [pointerStep(field), to[field]];
-    if (!Object.hasOwn(to, field)) return [{ op: 'remove', path }];
-    const isSame = Object.hasOwn(from, field) && stringify(from[field]) === stringify(value);
-    return isSame ? [] : [{ op: 'add', path, value }];
-  });
+/** A table may fill a missing field from the version before, so the later put must have every value of the earlier one.
+ *  @param {Write} write @param {Write} [next] */
+function isOverwritten({ method, body }, next) {
+  if (method !== 'put' || next?.method !== 'put') return false;
+  return Object.keys(body).every((field) => body[field] === null || (next.body[field] ?? null) !== null);
 }
 
-/** Returns nothing if the writes cancel out.
- *  @param {WriteStep[]} steps @param {Base} [base] if needsBase() @returns {Write | undefined} */
-export function foldWrites(steps, base) {
-  const [{ path }, writes] = [steps[0], steps.map(({ write }) => write)];
-  const [first] = writes;
-  if (!base && first.method === 'patch') {
-    return { ...first, body: steps.flatMap(operationsOfStep), ...writes.reduce(expiryAfter, undefined) };
+/** Returns the steps that a node gets, and that its errors count. A loop that reads and puts a document thus sends it
+ *  only once. @param {WriteStep[]} steps */
+const sentSteps = (steps) => steps.filter(({ write }, i) => !isOverwritten(write, steps[i + 1]?.write));
+
+/** Returns an overlay's entry. An operation has the same two fields. @param {WriteStep[]} steps */
+export function orderedEntry(steps) {
+  const [{ path }, sent] = [steps[0], sentSteps(steps)];
+  if (sent.length > ORDERED_WRITES_MAX) {
+    const detail =
+      `The transaction writes "${path}" more than ${ORDERED_WRITES_MAX} times, so it has no effect. ` +
+      'Join those writes, for example by summing the increments first.';
+    throw new CoracleError({ code: 'transaction_too_large', detail });
   }
-  const { document, expiry } = replay(steps, base);
-  if (!document) return base?.document && { method: 'delete', path, body: undefined };
-  // A put has the id in its path, so the node refuses a later document with another one.
-  const hasOtherId = first.method === 'post' && String(document.id) !== idOfPath(path);
-  if (!base && !hasOtherId) return { ...first, body: document, ...expiry };
-  if (base?.document && writes.every(({ method }) => method === 'patch')) {
-    return { method: 'patch', path, body: differenceOf(base.document, document), ...expiry };
-  }
-  return { method: 'put', path, body: document, ...expiry };
+  const writes = sent.map(({ write: { method, body } }) => ({ method: method === 'post' ? 'put' : method, body }));
+  return { path, writes };
 }
-
-/** @param {any} value @returns {boolean} */
-function hasUnconvertedTime(value) {
-  if (typeof value === 'string') return TIME_WITH_ZONE.test(value) && !TIME_AS_STORED.test(value);
-  return (Array.isArray(value) || isPlainObject(value)) && Object.values(value).some(hasUnconvertedTime);
-}
-
-/** Tells whether the node's result could differ from the folded one.
- *  @param {WriteStep[]} steps @param {string | undefined} kind of the collection's schema */
-export function needsOrder(steps, kind) {
-  if (kind !== 'strict') return kind === 'table';
-  return steps.length <= ORDERED_WRITES_MAX && steps.some(({ write }) => hasUnconvertedTime(write.body));
-}
-
-/** Returns the field `writes` of an operation, or of an overlay's entry. @param {WriteStep[]} steps */
-export const orderedWrites = (steps) =>
-  steps.map(({ write: { method, body } }) => ({ method: method === 'post' ? 'put' : method, body }));
 
 /** @param {WriteStep[]} steps */
 export const endsWithDelete = (steps) => steps[steps.length - 1].write.method === 'delete';
 
-/** Like foldWrites(), for steps that meet their conditions, but leaves the replay to the node.
+/** Returns the operation for steps that meet their conditions, or nothing if they cancel out.
  *  @param {WriteStep[]} steps @param {Base} [base] if needsBase() @returns {Write | undefined} */
-export function orderWrites(steps, base) {
+export function combinedOperation(steps, base) {
   const [{ path, write: first }] = steps;
   if (endsWithDelete(steps)) return base?.document && { method: 'delete', path, body: undefined };
-  const content = { path, body: undefined, writes: orderedWrites(steps), ...followConditions(steps, base).expiry };
+  const content = { ...orderedEntry(steps), body: undefined, ...followConditions(steps, base).expiry };
   if (!base) return { ...first, ...content };
-  const onlyPatches = base.document && steps.every(({ write }) => write.method === 'patch');
-  return { method: onlyPatches ? 'patch' : 'put', ...content };
+  return { method: base.document && areAllPatches(steps) ? 'patch' : 'put', ...content };
 }
 
 /** Returns the step that is to blame for the problem of a combined write, and the problem as that step would have it.
  *  @param {WriteStep[]} steps @param {any} problem @returns {[WriteStep, any]} */
 export function blame(steps, problem) {
   const { write, ...own } = problem ?? {};
-  if (write !== undefined) return [steps[write], own];
-  if (Object.hasOwn(UNMET_CONDITIONS, problem?.code)) return [steps[0], problem];
-  let operation = problem?.operation;
-  for (const step of operation !== undefined && areJoinable(steps) ? steps : []) {
-    const { length } = operationsOfStep(step);
-    if (operation < length) return [step, { ...problem, operation }];
-    operation -= length;
-  }
-  return [steps[steps.length - 1], problem];
+  if (write !== undefined) return [sentSteps(steps)[write], own];
+  // Only the first write has the operation's conditions, and only the last one's result is validated.
+  return [steps[Object.hasOwn(UNMET_CONDITIONS, problem?.code) ? 0 : steps.length - 1], problem];
 }

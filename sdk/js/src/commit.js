@@ -1,4 +1,4 @@
-// Sends a transaction's operations, and finds out what has become of them if the leader needs them in another form.
+// Sends a transaction's operations, and finds out what has become of them if the leader has no index for an upsert.
 //
 // The cluster does not remember such a refusal for the idempotency key. Another leader may have committed the request
 // already, or may still do so. That holds even at the client's first attempt, since a follower resends requests by
@@ -19,13 +19,8 @@ import { backoffMs, now, pause } from './time.js';
 /** If the operations are encoded already, each has its JSON in `text`.
  *  @typedef {{method: string, path: string, text?: string}} Step */
 
-// The headers of a commit, by what its response has.
-const WITHOUT_DOCUMENTS = { plain: MINIMAL, folded: { Prefer: `${MINIMAL.Prefer}, folded` } };
-const WITH_DOCUMENTS = { plain: {}, folded: { Prefer: 'folded' } };
-
-/** Tells whether the leader needs ordered writes, or has no unique index for an upsert.
- *  @param {unknown} error @returns {error is CoracleError} */
-const refusesForm = (error) => hasCode(error, 'needs_ordered_writes', 'unique_index_needed');
+/** @param {unknown} error @returns {error is CoracleError} */
+const lacksIndex = (error) => hasCode(error, 'unique_index_needed');
 
 /** The operations never write, since one of the checks fails. The cluster then remembers the key as refused.
  *  @param {Step} write whose collection the token may change */
@@ -39,14 +34,13 @@ function closingOperations(write) {
 const bodyOfCommit = (operations) =>
   operations[0].text ? `{"operations":[${operations.map(({ text }) => text).join()}]}` : stringify({ operations });
 
-/** Returns the leader's refusal if it needs another form, and no copy of the request can ever take effect.
- *  @param {Coracle} db @param {Step[]} operations of which the first is a write @param {boolean} isFolded
+/** Returns the leader's refusal if an upsert lacks its index, and no copy of the request can ever take effect.
+ *  @param {Coracle} db @param {Step[]} operations of which the first is a write
  *  @param {Options} options @param {'keep'} [timestamps]
  *  @param {(reply: api.Reply) => void} [receive] asks for the stored documents, and gets the response */
-export async function sendCommit(db, operations, isFolded, options, timestamps, receive) {
+export async function sendCommit(db, operations, options, timestamps, receive) {
   const { signal } = options;
-  const { plain, folded } = receive ? WITH_DOCUMENTS : WITHOUT_DOCUMENTS;
-  const headers = { 'Idempotency-Key': newKey(), ...(isFolded ? folded : plain) };
+  const headers = { 'Idempotency-Key': newKey(), ...(receive ? {} : MINIMAL) };
   const path = `/v1/transactions${query({ timestamps })}`;
   const send = (/** @type {Step[]} */ some) =>
     db.request('POST', path, { encoded: bodyOfCommit(some), headers, ...options });
@@ -56,7 +50,7 @@ export async function sendCommit(db, operations, isFolded, options, timestamps, 
     receive?.(reply);
     return undefined;
   } catch (error) {
-    if (!refusesForm(error)) throw error;
+    if (!lacksIndex(error)) throw error;
     refusal = error;
   }
 
@@ -74,7 +68,7 @@ export async function sendCommit(db, operations, isFolded, options, timestamps, 
       return undefined;
     } catch (error) {
       if (hasCode(error, 'transaction_failed', 'schema_violated')) throw error;
-      [cause, mayRepeat] = [error, refusesForm(error)];
+      [cause, mayRepeat] = [error, lacksIndex(error)];
     }
   }
   signal?.throwIfAborted();

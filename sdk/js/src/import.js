@@ -196,7 +196,7 @@ async function checkAgainstStored(db, collection, lines, { existing, by, expires
   const [kinds, name] = [schemaKindsOf(db), segment(collection.name)];
   const withNull = lines.filter((line) => line.storesNull);
   if (withNull.length > 0) await kinds.load([name], signal);
-  const writtenSingly = new Set(kinds.of(name) === 'table' ? [] : withNull.map(({ id }) => String(id)));
+  const writtenSingly = new Set(kinds.isTable(name) ? [] : withNull.map(({ id }) => String(id)));
 
   const ids = lines
     .filter((line) => line.needsDocument || line.lacksDefaults || (line.storesNull && writtenSingly.size > 0))

@@ -1,9 +1,4 @@
-// Remembers which collections are tables or strict, since a node may change the documents that are written there.
-//
-// This knowledge may be outdated. A node names the tables in each response to a read, and refuses a commit whose writes
-// to a table were folded. The transaction's function then runs again only if it has read folded writes of that table.
-// Only the list of schemas tells that a collection has become strict. Until then, the client folds its times as text,
-// and the commit converts them. See docs/internals/clients.md.
+// Remembers which collections are tables, and which of those have serial ids. This knowledge may be a minute old.
 
 import { findCurrentNode } from './cluster.js';
 import { segment } from './encode.js';
@@ -41,7 +36,7 @@ export async function readUnlessHidden(db, collection, method, path, { body, sig
 
 /** Returns undefined if a proxy hides the list, or if the node refuses it.
  *  @param {Coracle} db @param {string} collection @param {AbortSignal} [signal]
- *  @returns {Promise<{collection: string, strict?: true, table?: true, serial?: true}[] | undefined>} */
+ *  @returns {Promise<{collection: string, table?: true, serial?: true}[] | undefined>} */
 async function listSchemas(db, collection, signal) {
   const rows = await readUnlessHidden(db, collection, 'GET', '/v1/schemas', { signal });
   return Array.isArray(rows) && rows.every((row) => typeof row?.collection === 'string') ? rows : undefined;
@@ -50,11 +45,9 @@ async function listSchemas(db, collection, signal) {
 /** Collections are named as in a path. */
 export class SchemaKinds {
   #db;
-  /** @type {Map<string, 'table' | 'strict'>} */
-  #kinds = new Map();
-  /** The collections that have any schema, and whether their ids are serial. @type {Map<string, boolean>} */
-  #isSerial = new Map();
-  /** The collections that transactions have asked for. @type {Set<string>} */
+  /** The tables, and whether their ids are serial. @type {Map<string, boolean>} */
+  #tables = new Map();
+  /** The collections that calls have asked for. @type {Set<string>} */
   #needed = new Set();
   #expires = -Infinity;
   /** The newest request, while it is under way. It never rejects. @type {Promise<void> | undefined} */
@@ -66,18 +59,13 @@ export class SchemaKinds {
   }
 
   /** @param {string} collection */
-  of(collection) {
-    return this.#kinds.get(collection);
-  }
-
-  /** @param {string} collection */
-  hasSchema(collection) {
-    return this.#isSerial.has(collection) || this.#kinds.has(collection);
+  isTable(collection) {
+    return this.#tables.has(collection);
   }
 
   /** @param {string} collection */
   hasSerialIds(collection) {
-    return this.#isSerial.get(collection) === true;
+    return this.#tables.get(collection) === true;
   }
 
   /** Asks a node if one of the collections is new here, or if the last answer is old.
@@ -97,34 +85,25 @@ export class SchemaKinds {
     return request;
   }
 
-  /** Makes the next transaction ask again. */
+  /** Makes the next call ask again. */
   expire() {
     this.#expires = -Infinity;
   }
 
-  /** @param {string[]} [names] the field `tables` of a response */
-  noteTables(names = []) {
-    for (const name of names) this.#kinds.set(segment(name), 'table');
-  }
-
   /** @param {string} name of a collection that has given serial ids */
   noteSerialIds(name) {
-    this.noteTables([name]);
-    this.#isSerial.set(segment(name), true);
+    this.#tables.set(segment(name), true);
   }
 
   /** @param {string} needed a collection @param {AbortSignal} [signal] */
   async #fetch(needed, signal) {
     const schemas = await listSchemas(this.#db, needed, signal);
     if (!schemas) return;
-    this.#kinds.clear();
-    this.#isSerial = new Map(schemas.map((row) => [segment(row.collection), Boolean(row.serial)]));
-    for (const { collection, strict, table } of schemas) {
-      if (strict) this.#kinds.set(segment(collection), table ? 'table' : 'strict');
-    }
+    const tables = schemas.filter(({ table }) => table);
+    this.#tables = new Map(tables.map((row) => [segment(row.collection), Boolean(row.serial)]));
   }
 
-  /** Waits for another transaction's request. @param {AbortSignal} [signal] */
+  /** Waits for another call's request. @param {AbortSignal} [signal] */
   async #awaitLoading(signal) {
     const loading = this.#loading;
     if (!loading) return;

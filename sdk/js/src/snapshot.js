@@ -12,10 +12,8 @@ import { collectionOfPath, idOfPath } from './combine.js';
 import { OverlayDependencies, ReadDependencies } from './dependencies.js';
 import { copyAsJson } from './encode.js';
 import { Conflict, CoracleError, Unavailable } from './errors.js';
-import { idValue } from './ids.js';
 import { stringify } from './json.js';
 import { LONG_PAGE_MAX, PAGE_MAX, fetchReads, readOf } from './matches.js';
-import { readUnlessHidden, schemaKindsOf } from './schema_kinds.js';
 import { nextTask } from './time.js';
 
 /** @import { Coracle } from './client.js' */
@@ -26,7 +24,7 @@ import { nextTask } from './time.js';
 
 /** @typedef {{path: string, limit?: string, count?: unknown, guard?: unknown, fields?: string, etag?: string,
  *             join?: Joins,
- *             overlay?: {path: string, document?: unknown, writes?: object[], checked?: boolean}[]}} Read */
+ *             overlay?: {path: string, writes: object[], checked?: boolean}[]}} Read */
 /** A read that waits for its request. With `isAlone`, no list of written documents can serve it. `deleted` has the
  *  collections from which the transaction has deleted before this read.
  *  @typedef {{read: Read, deleted: string[], resolve: (result: any) => void, reject: (error: unknown) => void,
@@ -52,7 +50,7 @@ const keyOfRead = (read) => (isDocumentRead(read) && !read.etag && !read.join ? 
 
 /** Tells whether a reader only wants a whole document after its ordered writes. @param {Reader} reader */
 const readsOwnDocument = ({ read: { path, fields, overlay }, isAlone }) =>
-  !isAlone && !fields && overlay?.length === 1 && overlay[0].path === path && Boolean(overlay[0].writes);
+  !isAlone && !fields && overlay?.length === 1 && overlay[0].path === path;
 
 /** @param {string} collection @param {Map<string, Reader>} readers by the ids of their documents */
 function listOfOwnDocuments(collection, readers) {
@@ -102,8 +100,6 @@ class ReadPromise extends Promise {
 export class Snapshot {
   /** Is set when something that was read has changed. @type {Conflict | undefined} */
   conflict;
-  /** The conflict only means that the reads must be made again in another form. */
-  needsOtherForm = false;
   /** The key of the read that has changed. */
   changed = '';
   /** The reads so far. The key of a document's read is its path, and that of a list its JSON. A missing document has
@@ -111,11 +107,8 @@ export class Snapshot {
   seen = new Map();
   /** The written documents whose stored state these reads cover. @type {Set<string>} */
   checkedPaths = new Set();
-  /** The collections of which the function has seen folded writes. @type {Set<string>} */
-  folded = new Set();
   /** The run depends only on which documents its lists have, so a lone upsert patches whatever version is stored. */
   checksOnlyIds = false;
-  kinds;
   /** The turn's options for the next request. @type {object | undefined} */
   #nextOptions;
   #db;
@@ -144,7 +137,6 @@ export class Snapshot {
     this.#db = db;
     this.#turn = turn;
     this.#signal = signal;
-    this.kinds = schemaKindsOf(db);
   }
 
   /** @param {Read} read @param {string[]} [deleted] see Reader @returns {Promise<any>} its result */
@@ -245,47 +237,6 @@ export class Snapshot {
       // A missing document has no content to compare.
       return read.etag && etag === null ? { ...operation, etag: undefined } : operation;
     });
-  }
-
-  /** @param {string[]} collections */
-  async loadKinds(collections) {
-    if (!this.#isClosed) await this.kinds.load(collections, this.#signal);
-  }
-
-  /** Asks a node whether one of these collections has become a table, unless a read of this run has told that.
-   *  @param {Iterable<string>} collections */
-  async findsNewTable(collections) {
-    const unknown = new Set([...collections].filter((collection) => this.kinds.of(collection) !== 'table'));
-    for (const { read } of this.seen.values()) unknown.delete(collectionOfPath(read.path));
-    if (unknown.size === 0) return false;
-    const reads = Array.from(unknown, (collection) => ({ path: `${collection}/0`, fields: 'id' }));
-    try {
-      const { tables } = await fetchReads(this.#db, reads, { signal: this.#signal });
-      this.kinds.noteTables(tables);
-      return tables !== undefined;
-    } catch {
-      return false; // The caller has an error of its own to report.
-    }
-  }
-
-  /** Returns the id that a node gives a document that is written without one. A schema may make it a number.
-   *  @param {string} path @param {{id: string}} written with the id of its path */
-  async storedId(path, { id, ...document }) {
-    if (idValue(id) === id || !this.kinds.hasSchema(collectionOfPath(path))) return id;
-    const options = { body: { reads: [{ path, fields: 'id', overlay: [{ path, document }] }] }, signal: this.#signal };
-    const reply = await readUnlessHidden(this.#db, collectionOfPath(path), 'POST', '/v1/reads', options);
-    // There is no result either if the commit will refuse the document.
-    return typeof reply?.results?.[0]?.document?.id === 'number' ? idValue(id) : id;
-  }
-
-  /** Notes a conflict if the function has seen folded writes of a table. */
-  checkFolded() {
-    if (this.folded.size === 0) return;
-    const table = [...this.folded].find((collection) => this.kinds.of(collection) === 'table');
-    if (table === undefined || this.conflict) return;
-    const detail = `"${table}" has become a table, which the transaction's reads did not show. It had no effect.`;
-    this.needsOtherForm = true;
-    this.conflict = new Conflict({ code: 'transaction_conflict', status: 409, detail });
   }
 
   /** Notes that a read has changed, and returns the conflict. @param {number} index @param {unknown} [cause] */
@@ -522,14 +473,11 @@ export class Snapshot {
     const headers = since === undefined ? undefined : { Prefer: `written-since=${since}` };
     const options = { signal: this.#signal, headers, ...this.#nextOptions };
     this.#nextOptions = undefined;
-    const reply = await fetchReads(this.#db, brief, options);
-    this.kinds.noteTables(reply.tables);
-    return reply;
+    return fetchReads(this.#db, brief, options);
   }
 
   #requireOpen() {
     if (this.#isClosed) throw new TypeError('The transaction has ended. Await all work inside its function.');
-    this.checkFolded();
     if (this.conflict) throw this.conflict;
   }
 }

@@ -3,13 +3,13 @@
 import { collectionOfPath, idOfPath } from './combine.js';
 import { sendCommit } from './commit.js';
 import { fieldsForPaths, hasDottedName, rejectPaths, rejectPathsInDocument } from './dotted.js';
-import { JsonPatch, copyAsJson, documentOf, jsonPatch, nameOf, query, segment, writeParameters } from './encode.js';
-import { Conflict, CoracleError, Unavailable, hasCode, isMismatch } from './errors.js';
+import { copyAsJson, documentOf, jsonPatch, nameOf, query, segment, writeParameters } from './encode.js';
+import { Conflict, CoracleError, hasCode, isMismatch } from './errors.js';
 import { getByIds, idValue } from './ids.js';
 import { PUSH, jobLost, newJob } from './job.js';
 import { documentReviver, encodeJoins, relatedCollections } from './joins.js';
 import { stringify } from './json.js';
-import { relatedTo } from './matches.js';
+import { fetchReads, relatedTo } from './matches.js';
 import {
   MODEL, MODEL_KEY, checkGeneratedId, fillForAdd, fillForPut, hasSerialModel, idForModel, jobModel, modelOf,
   needsReplacedDocument, reviveDocument,
@@ -153,26 +153,18 @@ export async function runTransaction(db, build, options, commit = (tx) => tx.com
       const snapshot = new Snapshot(db, turn, signal);
       snapshot.checksOnlyIds = options.checksOnlyIds?.() ?? false;
       const tx = new Transaction(db, snapshot, turn, options);
-      let isCommitting = false;
       try {
         const result = await build(tx);
         await snapshot.settle(() => tx.endWrites());
         const { sure, possible, checked } = tx.readsItChanges();
         if (await turn.giveWay(sure, possible, checked)) continue;
-        isCommitting = true;
         await commit(tx);
         turn.succeed((key) => snapshot.seen.get(key)?.etag, tx.writtenPaths());
         return result;
       } catch (error) {
         snapshot.close();
-        if (!isCommitting && !snapshot.conflict && !(error instanceof Unavailable)) {
-          // The function may have failed only because a folded document lacked its defaults.
-          await snapshot.findsNewTable(snapshot.folded);
-          snapshot.checkFolded();
-        }
         if (!snapshot.conflict) throw error;
       }
-      if (snapshot.needsOtherForm) continue;
       const { changed, seen, conflict } = snapshot;
       if (!(await turn.afterConflict(changed, [...seen.keys()], seen.get(changed)?.read.path))) throw conflict;
     }
@@ -247,7 +239,7 @@ export class Transaction {
     const read = (/** @type {string[]} */ deleted) =>
       join
         ? this.#getJoined(name, { path, join }, moment, deleted, part, reviveAll)
-        : this.#get(name, path, String(id), escapesCascades(this.#written.get(path)) ? [] : deleted, part);
+        : this.#get(name, path, escapesCascades(this.#written.get(path)) ? [] : deleted, part);
     const reading = this.#readAfterDeletes(moment, read);
     const revive = (/** @type {unknown} */ document) => reviveDocument(collection, document);
     return this.#snapshot.track(!join && modelOf(collection) ? reading.then(revive) : reading);
@@ -264,38 +256,34 @@ export class Transaction {
     return document;
   }
 
-  /** @param {string} name @param {string} path @param {string} id @param {string[]} deleted @param {object} [part]
+  /** @param {string} name @param {string} path @param {string[]} deleted @param {object} [part]
    *  @returns {Promise<any>} */
-  async #get(name, path, id, deleted, part) {
+  async #get(name, path, deleted, part) {
     const own = this.#written.get(path);
     const needsNode = part || (own?.write.method === 'put' && deleted.length > 0);
     if (own ? needsNode || this.#combines : this.#combines && this.#changes.size > 0) {
-      return this.#getOverlaid(name, path, id, deleted, part);
+      return this.#getOverlaid(name, path, deleted, part);
     }
     if (own && own.write.method !== 'patch') return this.#writes.preview(own);
     const earlier = [...this.#changes];
     const { document: stored } = await this.#snapshot.read({ path, ...part }, deleted);
     const hasMissedChange = earlier.length > 0 && (await this.#missedChange(earlier, [name]));
-    if (hasMissedChange) return this.#get(name, path, id, deleted, part);
+    if (hasMissedChange) return this.#get(name, path, deleted, part);
     if (stored) this.#noteRead(name, stored, part);
     return own ? this.#writes.preview(own, stored) : (stored ?? undefined);
   }
 
-  /** @param {string} name @param {string} path @param {string} id @param {string[]} deleted @param {object} [part] */
-  async #getOverlaid(name, path, id, deleted, part) {
+  /** @param {string} name @param {string} path @param {string[]} deleted @param {object} [part] */
+  async #getOverlaid(name, path, deleted, part) {
     const steps = await this.#stepsBefore(this.#now(), [name], path);
     const read = async (/** @type {Overlay | undefined} */ overlay) => {
-      const own = overlay?.[0];
-      // Only the node knows whether it would store such an id as a number.
-      const needsId = own?.document && (own.document.id ?? null) === null && idValue(id) !== id;
-      const isKnown = own && !own.writes && !part && !needsId && (deleted.length === 0 || !own.document);
-      const { document } = isKnown ? own : await this.#snapshot.read({ path, ...part, overlay }, deleted);
+      if (steps.length > 0 && steps.every(({ write }) => write.method === 'delete')) return undefined;
+      const { document } = await this.#snapshot.read({ path, ...part, overlay }, deleted);
       if (!document) return undefined;
-      document.id ??= id;
       this.#noteRead(name, document, part);
       return document;
     };
-    return this.#writes.readOverlaid(steps, read, !part);
+    return this.#writes.readOverlaid(steps, read);
   }
 
   /** @param {unknown} collection @param {Iterable<api.Id>} ids @param {object} [options] */
@@ -539,7 +527,7 @@ export class Transaction {
         const id = /** @type {api.Id} */ (match.id);
         const path = `${segment(name)}/${segment(id)}`;
         const own = this.#written.get(path);
-        const readOwn = () => this.#getOverlaid(name, path, `${id}`, []);
+        const readOwn = () => this.#getOverlaid(name, path, []);
         // The look-up has shown only the writes before this group.
         let document = own && own.index >= firstStep ? undefined : copyAsJson(match.stored);
         if (patch) {
@@ -581,8 +569,7 @@ export class Transaction {
     const hasNumberText = (/** @type {UpsertCall | undefined} */ call) =>
       call?.key.hasId && typeof call.document.id === 'string' && idValue(call.document.id) !== call.document.id;
     const id = adding.find(hasNumberText)?.document.id;
-    if (id) await this.#snapshot.loadKinds([segment(name)]);
-    const takesNumbers = id && (await this.#snapshot.storedId(`${segment(name)}/${id}`, { id })) !== id;
+    const takesNumbers = id && (await this.#storesAsNumber(`${segment(name)}/${id}`));
 
     return adding.map((call) => {
       if (!call) return undefined;
@@ -590,6 +577,14 @@ export class Transaction {
       const isRetyped = takesNumbers && hasNumberText(call);
       return bodyOfNew(collection, isRetyped ? { ...document, id: idValue(document.id) } : document);
     });
+  }
+
+  /** Asks a node whether the schema makes a number of this id. The answer is no read of the transaction.
+   *  @param {string} path of a document */
+  async #storesAsNumber(path) {
+    const read = { path, fields: 'id', overlay: [{ path, document: {} }] };
+    const { results } = await fetchReads(this.#db, [read], { signal: this.#signal });
+    return typeof results[0].document.id === 'number';
   }
 
   /** @type {api.Transaction['put']} */
@@ -607,7 +602,7 @@ export class Transaction {
 
     // The read begins before the write is known, so it shows the document that the put replaces.
     const name = nameOf(collection);
-    const reading = this.#get(name, segment(name) + idPath, String(id), []);
+    const reading = this.#get(name, segment(name) + idPath, []);
     this.#snapshot.dependOn(reading);
     const { write } = this.#append('put', collection, idPath, body, options);
     const keep = (/** @type {object} */ stored) => (write.body = withUnknownFields(modelOf(collection), stored, body));
@@ -627,8 +622,8 @@ export class Transaction {
   #appendPatch(collection, id, changes, { patch, needsDocument }, options) {
     this.#partialReads.checkPatch(`${segment(nameOf(collection))}/${segment(id)}`, patch);
     const step = this.#append('patch', collection, `/${segment(id)}`, patch, options);
-    step.isMerge = !(changes instanceof JsonPatch);
-    if (hasDottedName(changes, patch)) this.#dotted.push(step.write);
+    step.isDotted = hasDottedName(changes, patch);
+    if (step.isDotted) this.#dotted.push(step.write);
     if (needsDocument) this.#unchecked.push({ collection, id, step });
     return step;
   }
@@ -691,7 +686,7 @@ export class Transaction {
       const idPath = `/${segment(document.id)}`;
       if (patch) this.#partialReads.checkPatch(segment(name) + idPath, body);
       const step = this.#append(patch ? 'patch' : 'delete', name, idPath, body, patch && { expiresIn, renew });
-      Object.assign(step, { called: moment.called, isMerge: !(changes instanceof JsonPatch) });
+      step.called = moment.called;
       if (needsDocument) this.#unchecked.push({ collection, id: document.id, step });
     }
     return documents.length;
@@ -846,33 +841,20 @@ export class Transaction {
   /** Without writes there is nothing to send, since the last read has confirmed all others.
    *  @param {(reply: api.Reply) => void} [receive] gets the response, with the stored documents */
   async commit(receive) {
-    const snapshot = this.#snapshot;
     this.#isSent = true;
-    for (;;) {
-      snapshot.checkFolded();
-      if (snapshot.conflict) throw snapshot.conflict;
-      const { writes, isFolded } = this.#writes.operations();
-      if (writes.length === 0) return;
-      for (const { path, body, filter } of this.#dotted) {
-        const url = `/v1/collections/${path}${query({ filter: filter && stringify(filter) })}`;
-        await rejectPathsInDocument(this.#db, url, body, this.#signal);
-      }
-
-      // The writes can change their form without another run of the function. The checks cannot.
-      const refusal = await this.#send(writes, isFolded, receive);
-      if (!refusal) return;
-      snapshot.kinds.noteTables(refusal.problem.tables);
+    if (this.#snapshot.conflict) throw this.#snapshot.conflict;
+    const writes = this.#writes.operations();
+    if (writes.length === 0) return;
+    for (const { path, body, filter } of this.#dotted) {
+      const url = `/v1/collections/${path}${query({ filter: filter && stringify(filter) })}`;
+      await rejectPathsInDocument(this.#db, url, body, this.#signal);
     }
-  }
 
-  /** Like sendCommit(), with the errors that the program gets. @param {Write[]} writes @param {boolean} isFolded
-   *  @param {(reply: api.Reply) => void} [receive] */
-  async #send(writes, isFolded, receive) {
     const options = { signal: this.#signal, ...this.#turn.commitOptions() };
     try {
       // The checks come last, so that an error's `operation` counts the program's own writes.
       const operations = [...writes, ...this.#snapshot.checks()];
-      return await sendCommit(this.#db, operations, isFolded, options, this.#timestamps, receive);
+      await sendCommit(this.#db, operations, options, this.#timestamps, receive);
     } catch (error) {
       if (!(error instanceof CoracleError)) throw error;
       const { operation, problem } = error.problem;

@@ -106,7 +106,7 @@ async function upsertAtNode(db, calls, signal) {
   /** @type {api.Reply | undefined} */
   let reply;
   try {
-    const refusal = await sendCommit(db, operations, false, { signal }, undefined, (received) => (reply = received));
+    const refusal = await sendCommit(db, operations, { signal }, undefined, (received) => (reply = received));
     if (refusal) noteMissingIndex(db, indexOfUpsert(calls[0]));
   } catch (error) {
     if (calls.length > 1) throw error;

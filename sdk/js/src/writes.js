@@ -1,22 +1,18 @@
 // The writes that a transaction has collected: as an overlay for its reads, and as the operations of its commit.
 
 import {
-  ORDERED_WRITES_MAX, blame, collectionOfPath, describeStep, endsWithDelete, failureOf, foldWrites, followConditions,
-  idOfPath, needsBase, needsOrder, orderWrites, orderedWrites, replay,
+  blame, collectionOfPath, combinedOperation, describeStep, endsWithDelete, failureOf, followConditions, idOfPath,
+  needsBase, orderedEntry,
 } from './combine.js';
-import { copyAsJson } from './encode.js';
+import { rejectPaths } from './dotted.js';
 import { Conflict, CoracleError, hasCode } from './errors.js';
 import { getByIds } from './ids.js';
-import { stringify } from './json.js';
-import { applyPatch } from './patch.js';
 import { allPages, listQuery } from './queries.js';
 
 /** @import { Base, Write, WriteStep } from './combine.js' */
 /** @import { Snapshot } from './snapshot.js' */
 
-/** @typedef {{path: string, document?: any, writes?: object[]}[]} Overlay */
-/** The writes of one document. `folded` keeps the result of foldWrites().
- *  @typedef {{steps: WriteStep[], base?: Base, folded?: Write}} DocumentWrites */
+/** @typedef {{path: string, writes: object[]}[]} Overlay */
 
 const SINGLE_BASES_MAX = 16; // More are read as a list, since a transaction's reads are limited.
 
@@ -26,22 +22,12 @@ const collectionOfSteps = ([{ path }]) => collectionOfPath(path);
 /** @param {WriteStep[]} steps */
 const includesPatch = (steps) => steps.some(({ write }) => write.method === 'patch');
 
-/** @param {WriteStep[]} steps of one document */
-const orderedEntry = (steps) => ({ path: steps[0].path, writes: orderedWrites(steps) });
-
-/** @param {Overlay[number]} folded @param {WriteStep[]} steps of its document */
-function shorterEntry(folded, steps) {
-  if (steps.length > ORDERED_WRITES_MAX) return folded;
-  const ordered = orderedEntry(steps);
-  return stringify(ordered).length < stringify(folded).length ? ordered : folded;
-}
-
-/** Returns the error that folding gives, if an ordered write has failed a read.
+/** Returns the error that the commit would give, if one of the writes has failed a read.
  *  @param {unknown} error @param {WriteStep[][]} documents of the read's overlay */
 function blameOverlay(error, documents) {
   if (!(error instanceof CoracleError) || error.problem.overlay === undefined) return error;
-  const { overlay, write, ...problem } = error.problem;
-  return failureOf(documents[overlay][write], problem);
+  const { overlay, ...problem } = error.problem;
+  return failureOf(...blame(documents[overlay], problem));
 }
 
 /** Returns the steps of each document, in the order of the program's calls. @param {WriteStep[]} steps */
@@ -58,119 +44,60 @@ export class Writes {
   #snapshot;
   /** The stored documents that were read, by their paths. @type {Map<string, Base>} */
   #bases = new Map();
-  /** Is set by combine(). @type {DocumentWrites[] | undefined} */
+  /** The operations of the commit, each with its steps. Is set by combine().
+   *  @type {{write: Write, steps: WriteStep[]}[] | undefined} */
   #combined;
-  /** The steps of each operation of a combined commit. @type {WriteStep[][]} */
-  #sent = [];
   /** By their first steps. None of them is changed later, since a read may still use it.
-   *  @type {Map<WriteStep, {steps: WriteStep[], collections: Set<string>, form: string, overlay: Overlay}>} */
+   *  @type {Map<WriteStep, {steps: WriteStep[], overlay: Overlay}>} */
   #lastOverlays = new Map();
-  /** An overlay of whole documents was too large. */
-  #sendsPatches = false;
+  /** The dotted patches that have passed their check. @type {Set<WriteStep>} */
+  #withoutPaths = new Set();
 
   /** @param {Snapshot} snapshot */
   constructor(snapshot) {
     this.#snapshot = snapshot;
   }
 
-  /** Makes a read that shows these steps. With `isForProgram`, the overlay's documents may reach the program without
-   *  passing a node. @template R @param {WriteStep[]} steps @param {(overlay?: Overlay) => Promise<R>} read */
-  async readOverlaid(steps, read, isForProgram = false) {
+  /** Makes a read that shows these steps.
+   *  @template R @param {WriteStep[]} steps @param {(overlay?: Overlay) => Promise<R>} read */
+  async readOverlaid(steps, read) {
     if (steps.length === 0) return read();
-    const work = async () => {
-      const overlay = await (isForProgram ? this.#entriesOf(byDocument(steps), true) : this.#overlayOf(steps));
-      return read(overlay).catch((error) => Promise.reject(blameOverlay(error, byDocument(steps))));
-    };
-    return this.#repeatWithPatches(steps, work);
+    const overlay = await this.#overlayOf(steps);
+    return read(overlay).catch((error) => Promise.reject(blameOverlay(error, byDocument(steps))));
   }
 
   /** Extends the last overlay of the same collections where it can. The entries of unchanged documents then keep
    *  their identity, by which the snapshot knows them. @param {WriteStep[]} steps @returns {Promise<Overlay>} */
   async #overlayOf(steps) {
     let last = this.#lastOverlays.get(steps[0]);
-    if (last && (last.form !== this.#formOf(last.collections) || last.steps.some((step, i) => step !== steps[i]))) {
-      last = undefined;
-    }
+    if (last?.steps.some((step, i) => step !== steps[i])) last = undefined;
     const paths = new Set(steps.slice(last?.steps.length).map(({ path }) => path));
-    const collections = new Set([...(last?.collections ?? []), ...Array.from(paths, collectionOfPath)]);
-    const form = this.#formOf(collections);
-    const entries = await this.#entriesOf(byDocument(steps.filter(({ path }) => paths.has(path))), false);
-    if (form !== this.#formOf(collections)) return this.#overlayOf(steps);
+    const changed = byDocument(steps.filter(({ path }) => paths.has(path)));
+    await this.#readBases(changed.filter(([first]) => first.write.method === 'patch'));
+    for (const own of changed) await this.#requireValid(own, this.#bases.get(own[0].path));
 
     // Each document keeps the position of its first write, by which an error names it.
     const overlay = [...(last?.overlay ?? [])];
-    for (const entry of entries) {
+    for (const entry of changed.map(orderedEntry)) {
       const position = last?.overlay.findIndex(({ path }) => path === entry.path) ?? -1;
       if (position >= 0) overlay[position] = entry;
       else overlay.push(entry);
     }
-    this.#lastOverlays.set(steps[0], { steps, collections, form, overlay });
+    this.#lastOverlays.set(steps[0], { steps, overlay });
     return overlay;
   }
 
-  /** Returns all that decides whether writes are folded. @param {Set<string>} collections */
-  #formOf(collections) {
-    return [this.#sendsPatches, ...Array.from(collections, (name) => this.#snapshot.kinds.of(name))].join();
-  }
-
-  /** @param {WriteStep[][]} documents @param {boolean} isForProgram */
-  async #entriesOf(documents, isForProgram) {
-    // A node completes the document of a single put by itself.
-    const dependsOnKind = (/** @type {WriteStep[]} */ own) =>
-      own.length > 1 || includesPatch(own) || (isForProgram && !endsWithDelete(own));
-    await this.#snapshot.loadKinds(documents.filter(dependsOnKind).map(collectionOfSteps));
-    await this.#readBases(documents.filter(([first]) => first.write.method === 'patch'));
-    /** @type {Overlay} */
-    const entries = [];
-    for (const own of documents) {
-      const { path } = own[0];
-      const base = this.#bases.get(path);
-      if (dependsOnKind(own) && this.#needsOrder(own)) {
-        await this.#requireConditions(own, base);
-        entries.push(orderedEntry(own));
-      } else {
-        if (dependsOnKind(own)) this.#snapshot.folded.add(collectionOfSteps(own));
-        const folded = { path, document: replay(own, base).document ?? null };
-        entries.push(this.#sendsPatches && !isForProgram ? shorterEntry(folded, own) : folded);
-      }
-    }
-    return entries;
-  }
-
-  /** Repeats a read with patches in place of whole documents, if those do not fit into a request.
-   *  @template R @param {WriteStep[]} steps @param {() => Promise<R>} work @returns {Promise<R>} */
-  async #repeatWithPatches(steps, work) {
-    const hasSentPatches = this.#sendsPatches;
-    try {
-      return await work();
-    } catch (error) {
-      if (hasSentPatches || !hasCode(error, 'transaction_too_large') || !includesPatch(steps)) throw error;
-      this.#sendsPatches = true;
-      return work();
-    }
-  }
-
   /** Returns the document after its only write, whose conditions are left to the commit.
-   *  @param {WriteStep} step @param {any} [stored] the document, if the write is a patch; this may change it */
+   *  @param {WriteStep} step @param {any} [stored] the document, if the write is a patch */
   async preview(step, stored) {
-    const { path, write } = step;
-    if (write.method === 'delete' || (write.method === 'patch' && !stored && !write.create)) return undefined;
-    await this.#snapshot.loadKinds([collectionOfPath(path)]);
-    if (this.#needsOrder([step])) {
-      try {
-        return (await this.#replayAtNode([[step]])).document;
-      } catch (error) {
-        const own = hasCode(error, 'transaction_failed') && error.problem.problem;
-        throw own ? new Conflict(own) : error;
-      }
+    const { method, create } = step.write;
+    if (method === 'delete' || (method === 'patch' && !stored && !create)) return undefined;
+    try {
+      return (await this.#replayAtNode([[step]])).document;
+    } catch (error) {
+      const own = hasCode(error, 'transaction_failed') && error.problem.problem;
+      throw own ? new Conflict(own) : error;
     }
-    this.#snapshot.folded.add(collectionOfPath(path));
-    const [id, body] = [idOfPath(path), copyAsJson(write.body)];
-    const document = write.method === 'patch' ? applyPatch(stored ?? { id }, body) : { id, ...body };
-    if (!stored && body.id === undefined && document.id === id) {
-      document.id = await this.#snapshot.storedId(path, document);
-    }
-    return document;
   }
 
   /** Leaves one write for each document. @param {(step: WriteStep) => boolean} mustStayAlone */
@@ -190,96 +117,65 @@ export class Writes {
         'Test the document with tx.get() and where, and leave where out of the writes.';
       throw new CoracleError({ code: 'duplicate_operation', status: 400, detail, operation: filtered.index });
     }
+
     const dependent = new Set(repeated.filter(needsBase));
-    const collections = repeated.map(collectionOfSteps);
-    await this.#snapshot.loadKinds(collections);
     await this.#readBases([...dependent]);
-    const combined = documents.map((steps) => ({
-      steps,
-      base: dependent.has(steps) ? this.#bases.get(steps[0].path) : undefined,
-    }));
-    try {
-      await this.#prepare(combined);
-    } catch (error) {
-      // A patch that fails here may succeed in a table.
-      if (!hasCode(error, 'transaction_failed') || !(await this.#snapshot.findsNewTable(collections))) throw error;
-      await this.#prepare(combined);
+    const baseOf = (/** @type {WriteStep[]} */ steps) =>
+      dependent.has(steps) ? this.#bases.get(steps[0].path) : undefined;
+    for (const steps of repeated) await this.#requireValid(steps, baseOf(steps));
+
+    // The commit leaves out the patches before a last delete, but they must succeed.
+    const deleted = repeated.filter((steps) => endsWithDelete(steps) && includesPatch(steps));
+    for (const collection of new Set(deleted.map(collectionOfSteps))) {
+      await this.#replayAtNode(deleted.filter((steps) => collectionOfSteps(steps) === collection));
     }
-    this.#combined = combined;
+
+    this.#combined = documents.flatMap((steps) => {
+      const write = steps.length === 1 ? steps[0].write : combinedOperation(steps, baseOf(steps));
+      return write ? [{ write, steps }] : [];
+    });
   }
 
-  /** Returns the operations of the commit, and whether they rest on folded writes. Their form depends on what the
-   *  client knows by now. */
+  /** Returns the operations of the commit. */
   operations() {
-    const combined = this.#combined ?? [];
-    const isFolded =
-      this.#snapshot.folded.size > 0 || combined.some(({ steps }) => steps.length > 1 && !this.#needsOrder(steps));
-    if (!this.#combined) return { writes: this.steps.map((step) => this.#singleOperation(step, isFolded)), isFolded };
-    const writes = [];
-    this.#sent = [];
-    for (const { steps, base, folded } of combined) {
-      let write;
-      if (steps.length === 1) write = this.#singleOperation(steps[0], isFolded);
-      else if (this.#needsOrder(steps)) write = orderWrites(steps, base);
-      else write = folded ?? foldWrites(steps, base);
-      if (!write) continue;
-      writes.push(write);
-      this.#sent.push(steps);
-    }
-    return { writes, isFolded };
+    return (this.#combined ?? this.steps).map(({ write }) => write);
   }
 
   /** Makes the error of one of these operations name the program's own call. @param {CoracleError} error */
   renumber(error) {
     const { problem } = error;
-    const steps = this.#sent[problem.operation];
+    const steps = this.#combined?.[problem.operation]?.steps;
     if (!steps) return;
-    const [step, inner] = blame(steps, problem.problem);
+    // A malformed write is refused before any runs, so its error has no inner problem.
+    const [step, own] = blame(steps, problem.problem ?? problem);
+    delete problem.write;
     const rename = (/** @type {string} */ text) => text.replace(/^Operation \d+ \(.*?\)/, () => describeStep(step));
-    Object.assign(problem, { operation: step.index, detail: rename(problem.detail) }, inner && { problem: inner });
+    Object.assign(problem, { operation: step.index, detail: rename(problem.detail) });
+    if (problem.problem) problem.problem = own;
     error.stack = error.stack?.replace(error.message, rename);
     error.message = rename(error.message);
   }
 
-  /** @param {WriteStep[]} steps of one document */
-  #needsOrder(steps) {
-    return needsOrder(steps, this.#snapshot.kinds.of(collectionOfSteps(steps)));
-  }
-
-  /** In a commit with folded writes, a node takes no plain body for a table.
-   *  @param {WriteStep} step @param {boolean} isFolded @returns {Write} */
-  #singleOperation(step, isFolded) {
-    const { path, write } = step;
-    if (!isFolded || write.method === 'delete') return write;
-    if (this.#snapshot.kinds.of(collectionOfPath(path)) !== 'table') return write;
-    return { ...write, body: undefined, ...orderedEntry([step]) };
-  }
-
-  /** Folds the writes that need no order, and throws the errors that the commit would not find.
-   *  @param {DocumentWrites[]} combined */
-  async #prepare(combined) {
-    const deleted = [];
-    for (const each of combined.filter(({ steps }) => steps.length > 1)) {
-      const { steps, base } = each;
-      if (this.#needsOrder(steps)) {
-        await this.#requireConditions(steps, base);
-        if (endsWithDelete(steps) && includesPatch(steps)) deleted.push(steps);
-      } else {
-        each.folded = foldWrites(steps, base);
-      }
-    }
-    // The commit leaves out the patches before a last delete, but they must succeed.
-    for (const collection of new Set(deleted.map(collectionOfSteps))) {
-      await this.#replayAtNode(deleted.filter((steps) => collectionOfSteps(steps) === collection));
-    }
-  }
-
-  /** @param {WriteStep[]} steps of one document @param {Base} [base] */
-  async #requireConditions(steps, base) {
+  /** Throws the errors that a node's replay would not find.
+   *  @param {WriteStep[]} steps of one document @param {Base} [base] */
+  async #requireValid(steps, base) {
     const { passed, failure } = followConditions(steps, base);
+    // Mere patches must not depend on a read. The commit checks their names against the stored document.
+    if (base || steps[0].write.method !== 'patch') await this.#rejectPaths(passed, base);
     if (!failure) return;
     if (includesPatch(passed)) await this.#replayAtNode([passed]); // An earlier patch may fail first.
     throw failure;
+  }
+
+  /** Checks each dotted patch against the version that it changes.
+   *  @param {WriteStep[]} steps of one document @param {Base} [base] */
+  async #rejectPaths(steps, base) {
+    for (const [i, step] of steps.entries()) {
+      if (!step.isDotted || this.#withoutPaths.has(step)) continue;
+      const before = i === 0 ? base : await this.#replayAtNode([steps.slice(0, i)]);
+      rejectPaths(before?.document, step.write.body);
+      this.#withoutPaths.add(step);
+    }
   }
 
   /** Reads the first document, and throws if a write of any fails. @param {WriteStep[][]} documents of a collection */

@@ -76,12 +76,8 @@ class _Client(_Cluster, Generic[_L, _Q]):
     async def _transaction_block(self, combine_writes: bool | None, timestamps: Timestamps) -> AsyncIterator[Any]:
         tx = self._transaction_class(self, combine_writes, timestamps)
         try:
-            try:
-                yield tx
-                await tx._snapshot.settle(tx._combine)
-            except Exception as error:
-                await tx._snapshot.check_failed_run(error)
-                raise
+            yield tx
+            await tx._snapshot.settle(tx._combine)
             await tx._commit()
         finally:
             tx._snapshot.is_closed = True

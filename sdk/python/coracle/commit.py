@@ -1,4 +1,4 @@
-"""Sends a transaction's operations, and finds out what has become of them if the leader needs them in another form.
+"""Sends a transaction's operations, and finds out what has become of them if the leader has no index for an upsert.
 
 The cluster does not remember such a refusal for the idempotency key. Another leader may have committed the request
 already, or may still do so. That holds even at the client's first attempt, since a follower resends requests by itself.
@@ -19,9 +19,6 @@ from .messages import Reply
 from .queries import _document_path
 from .values import _Encoded, _stringify
 
-# The leader needs ordered writes, or has no unique index for an upsert.
-_REFUSALS_OF_FORM = ("needs_ordered_writes", "unique_index_needed")
-
 
 def _operation(
     method: str, collection: str, id: object, if_revision: object = _LEFT_OUT, if_missing: object = False, /,
@@ -40,14 +37,12 @@ def _closing_operations(path: str) -> list[Document]:
 
 
 async def _send_commit(
-    db: _Cluster, writes: list[str], checks: list[Document], writable_path: str, is_folded: bool, options: Document,
+    db: _Cluster, writes: list[str], checks: list[Document], writable_path: str, options: Document,
     receive: Callable[[Reply], None] | None,
 ) -> CoracleError | None:
-    """Returns the leader's refusal if it needs another form, and no copy of the request can ever take effect.
+    """Returns the leader's refusal if an upsert lacks its index, and no copy of the request can ever take effect.
     `receive` asks for the stored documents, and gets the response."""
     headers = {**({} if receive else _MINIMAL), "Idempotency-Key": os.urandom(16).hex()}
-    if is_folded:
-        headers["Prefer"] = "folded" if receive else f"{headers['Prefer']}, folded"
     # The checks come last, so that an error's `operation` counts the program's own writes.
     texts = [*writes, _stringify(checks).removeprefix("[").removesuffix("]")] if checks else writes
     commit = _Encoded(f'{{"operations":[{",".join(texts)}]}}')
@@ -63,7 +58,7 @@ async def _send_commit(
 
     if (refusal := await error_of(commit)) is None:
         return None
-    if refusal.code not in _REFUSALS_OF_FORM:
+    if refusal.code != "unique_index_needed":
         raise refusal
 
     deadline = time.monotonic() + db.retry_seconds
@@ -79,7 +74,7 @@ async def _send_commit(
         cause = error
         if cause.code in ("transaction_failed", "schema_violated"):
             raise cause
-        attempts, may_repeat = attempts + 1, cause.code in _REFUSALS_OF_FORM
+        attempts, may_repeat = attempts + 1, cause.code == "unique_index_needed"
     detail = f"The transaction may have taken effect, but the leader cannot tell: {cause}"
     unknown = Unavailable({"code": "outcome_unknown", "detail": detail})
     unknown.outcome_unknown = True

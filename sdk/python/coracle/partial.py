@@ -77,8 +77,6 @@ def _lost_field(part: Any, whole: Any, steps: _Path, patched: frozenset[str]) ->
 async def _document_of_entry(db: _Cluster, text: str) -> Any:
     """Returns the whole document of an overlay's entry, or None if its ordered writes no longer succeed."""
     entry = _parse_exactly(text.encode())
-    if "document" in entry:
-        return entry["document"]
     try:
         return (await _fetch_reads(db, [{"path": entry["path"], "overlay": [entry]}]))["results"][0]["document"]
     except CoracleError as error:

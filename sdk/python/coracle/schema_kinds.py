@@ -1,7 +1,6 @@
-"""Remembers which collections are tables or strict, since a node may change the documents that are written there.
+"""Remembers which collections are tables or strict, since that decides how models and exact numbers are written.
 
-This knowledge may be outdated. A node names the tables in each response to a read, and refuses a commit whose writes to
-a table were folded. See docs/internals/clients.md."""
+This knowledge may be a minute old. A node also names the tables in each response to a transaction's read."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 import copy
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import NamedTuple
 from urllib.parse import unquote
@@ -23,7 +23,6 @@ from .cluster import _Cluster
 from .dependencies import _OverlayDependencies, _ReadDependencies
 from .errors import Conflict, CoracleError, Document, Unavailable, _is_from_signal
 from .matches import _PAGE_MAX, _fetch_reads, _is_of_one_document
-from .queries import _document_path
 from .values import _stringify
 
 _READS_MAX = 1000
@@ -84,7 +83,7 @@ class _Reader:
         if self.outcome is not None or self.is_alone or self.read.keys() != {"path", "overlay"}:
             return False
         overlay = self.read["overlay"]
-        return len(overlay) == 1 and overlay[0]["path"] == self.read["path"] and "writes" in overlay[0]
+        return len(overlay) == 1 and overlay[0]["path"] == self.read["path"]
 
 
 class _Snapshot:
@@ -101,8 +100,6 @@ class _Snapshot:
         # By their keys, the field "deleted" of those readers. A kept read lacks it, since it stands for stored state.
         self._deleted: dict[str, set[str]] = {}
         self.changed = ""  # the key of the read that has caused the conflict
-        self.needs_other_form = False  # The conflict only means that the reads must be made again in another form.
-        self.folded: set[str] = set()  # The collections of which the program has seen folded writes.
         # The run depends only on which documents its lists have, so a lone upsert patches whatever version is stored.
         self.checks_only_ids = False
         self._revision = -1  # At this revision, all reads gave their results.
@@ -386,38 +383,11 @@ class _Snapshot:
                 reader.outcome = error
                 raise
 
-    async def finds_new_table(self, collections: set[str]) -> bool:
-        """Asks a node whether one of these collections has become a table, unless a read of this run has told that."""
-        unread = collections - {unquote(read["path"].partition("/")[0]) for read in self.reads.copy().values()}
-        unknown = [name for name in unread if self._kinds.of(name) != "table"]
-        if unknown:
-            reads = [{"path": _document_path(name, 0), "fields": "id"} for name in unknown]
-            with suppress(CoracleError):  # The caller has an error of its own to report.
-                self._kinds.note_tables((await _fetch_reads(self._db, reads)).get("tables", ()))
-        return any(self._kinds.of(name) == "table" for name in collections)
-
-    def check_folded(self) -> None:
-        """Raises a conflict if the program has seen folded writes of a table."""
-        for name in self.folded.copy():
-            if self._kinds.of(name) == "table":
-                detail = f'"{name}" has become a table, which the transaction\'s reads did not show. It had no effect.'
-                self.needs_other_form = True
-                self.conflict = Conflict({"code": "transaction_conflict", "status": 409, "detail": detail})
-                raise self.conflict
-
-    async def check_failed_run(self, error: Exception) -> None:
-        """Raises a conflict if the program may have failed only because a folded document lacked its defaults."""
-        self.is_closed = True
-        if not (self.conflict or isinstance(error, Unavailable) or _is_from_signal(error)):
-            await self.finds_new_table(self.folded)
-            self.check_folded()
-
     def require_open(self) -> None:
         if self.is_closed:
             raise TypeError("The transaction has ended. Make all its reads inside its function or its with block.")
         if self.conflict:
             raise self.conflict
-        self.check_folded()
 
     def checks(self) -> list[Document]:
         """Returns the operations that make a commit fail if a read has changed. A missing document has no etag."""

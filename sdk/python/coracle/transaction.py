@@ -210,22 +210,17 @@ class _Transaction:
 
     async def _get_overlaid(self, name: str, id: str, part: Document, deleted: builtins.list[str]) -> Any:
         async def read(overlay: builtins.list[Document]) -> Any:
-            [entry] = overlay
-            own = entry.get("document")
-            # Only the node knows whether it would store such an id as a number.
-            needs_id = own is not None and own.get("id") is None and id.lstrip("-").isdigit()
-            if part or needs_id or deleted or "writes" in entry:
-                overlaid = {"path": path, **part, "overlay": overlay}
-                document = (await self._snapshot.read(overlaid, deleted=deleted))["document"]
-            else:
-                document = self._db._parse(_stringify(entry).encode())["document"]
+            if all(step.write["method"] == "delete" for step in steps):
+                return None
+            overlaid = {"path": path, **part, "overlay": overlay}
+            document = (await self._snapshot.read(overlaid, deleted=deleted))["document"]
             if document is not None:
-                self._note_read(name, document := {"id": id, **document}, part, {path: entry})
+                self._note_read(name, document, part, {path: overlay[0]})
             return document
 
         path = _document_path(name, id)
         steps = [step for step in self._writes.steps() if step.path == path]
-        return await self._writes.read_overlaid(steps, read, is_for_program=not part)
+        return await self._writes.read_overlaid(steps, read)
 
     @_call
     async def get_many(
@@ -754,19 +749,13 @@ class _Transaction:
             claim.is_settled = True
 
     async def _send(self) -> None:
-        """The writes can change their form without another run of the function. The checks cannot."""
-        while refusal := await self._send_once():
-            self._db._schema_kinds.note_tables(refusal.problem["tables"])
-
-    async def _send_once(self) -> CoracleError | None:
         """Like _send_commit(), with the errors that the program gets."""
-        writes, is_folded = self._writes.operations()
-        self._snapshot.check_folded()  # This comes second, since another thread may learn of a table at any time.
+        writes = self._writes.operations()
         if not writes:
-            return None
+            return
         checks, writable_path = self._snapshot.checks(), _document_path(next(iter(self._targets)), 0)
         try:
-            return await _send_commit(self._db, writes, checks, writable_path, is_folded, self._options, self._receive)
+            await _send_commit(self._db, writes, checks, writable_path, self._options, self._receive)
         except CoracleError as error:
             if error.code == "duplicate_operation":
                 error.problem["detail"] += _ONE_WRITE
@@ -813,12 +802,8 @@ async def _run_transaction(db: _Cluster, begin: Callable[[], _Transaction], func
             snapshot = tx._snapshot
             snapshot.before_reads = turn.before_reads
             try:
-                try:
-                    result = await db._runtime.resolve(function(tx))
-                    await snapshot.settle(tx._combine)
-                except Exception as error:
-                    await snapshot.check_failed_run(error)
-                    raise
+                result = await db._runtime.resolve(function(tx))
+                await snapshot.settle(tx._combine)
                 written = tx._written_paths()
                 if await turn.give_way(*tx._reads_it_changes(written)):
                     continue
@@ -832,8 +817,6 @@ async def _run_transaction(db: _Cluster, begin: Callable[[], _Transaction], func
                     raise
             finally:
                 snapshot.is_closed = True
-            if snapshot.needs_other_form:
-                continue
             path = snapshot.reads[snapshot.changed]["path"]
             if not await turn.after_conflict(snapshot.changed, snapshot.reads, path):
                 raise snapshot.conflict

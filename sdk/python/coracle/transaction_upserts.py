@@ -179,7 +179,6 @@ class _UpsertRun:
 
         for each in (each for each in found if found[each] is None and each.key.id is not None):
             if isinstance(id := each.new.fields["id"], str):  # As in put(), "7" may become 7.
-                await tx._snapshot.load_kinds({self._name})
                 each.new.fields["id"] = await tx._writes.stored_id(self._name, id)
         await tx._write_in_order(self._name, [
             (None if document else each.new, functools.partial(write, each, document))

@@ -226,7 +226,7 @@ class _LoneUpserts:
 
         replies: list[Reply] = []
         try:
-            refusal = await _send_commit(db, [*batch.values()], [], _document_path(name, 0), False, {}, replies.append)
+            refusal = await _send_commit(db, [*batch.values()], [], _document_path(name, 0), {}, replies.append)
         except CoracleError as error:
             if len(batch) > 1 and (_is_final(error) or _is_refusal_of_request(error)):
                 raise _BatchRefused from error

@@ -6,40 +6,32 @@ import functools
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Container, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.parse import unquote
 
 from .calls import _R
 from .cluster import _Cluster
 from .combine import (
-    _ORDERED_WRITES_MAX, _blame, _ends_with_delete, _fold_writes, _follow_conditions, _needs_base, _needs_order,
-    _order_writes, _ordered_entry, _replay, _WriteStep,
+    _blame, _combined_operation, _ends_with_delete, _follow_conditions, _needs_base, _ordered_entry, _WriteStep,
 )
 from .decimals import _decimals_as_text, _TableBody
 from .errors import Conflict, CoracleError, Document
 from .ids import _get_by_ids, _is_integer_id
 from .lists import _Pages
+from .matches import _fetch_reads
 from .patches import _DottedName
-from .preview import _apply_patch
 from .queries import Page, _document_path, _Query
-from .schema_kinds import _read_unless_hidden
 from .snapshot import _Snapshot
 from .values import _parse_exactly, _stringify
 
 
-@dataclass
-class _DocumentWrites:
+class _Operation(NamedTuple):
     steps: list[_WriteStep]
-    base: Document | None
-    folded: Document | None = None  # It keeps the result of _fold_writes().
+    text: str | None  # A single write has its own text, which may still change.
 
 
-@dataclass(frozen=True)
-class _Overlay:
+class _Overlay(NamedTuple):
     steps: list[_WriteStep]
-    collections: set[str]
-    form: object  # see _form_of()
     entries: dict[str, Document]  # by their paths
 
 
@@ -54,14 +46,14 @@ def _second_write(step: _WriteStep, target: str) -> CoracleError:
 
 @contextmanager
 def _blaming_overlay(steps: list[_WriteStep]) -> Iterator[None]:
-    """Raises the error that folding gives, if one of these writes fails a read as an ordered write."""
+    """Raises the error that the commit would give, if one of these writes fails a read."""
     try:
         yield
     except CoracleError as error:
         if "overlay" not in error.problem:
             raise
         problem = dict(error.problem)
-        step = _by_document(steps)[problem.pop("overlay")][problem.pop("write")]
+        step = _blame(_by_document(steps)[problem.pop("overlay")], problem)
         raise step.failure(problem) from None
 
 
@@ -80,11 +72,10 @@ class _Writes:
         self.table_bodies: dict[int, _TableBody] = {}  # A schema may need this body for the patch at each index.
         self._steps: dict[int, _WriteStep] = {}  # The operations that have been parsed again.
         self._bases: dict[str, Document] = {}  # The stored documents that were read, by their paths.
-        self._kinds, self._table_mutex = db._schema_kinds, db._runtime.new_mutex()
-        self._combined: list[_DocumentWrites] | None = None  # combine() sets it.
-        self._sent: list[list[_WriteStep]] = []  # The steps of each operation of a combined commit.
+        self._kinds = db._schema_kinds
+        self._combined: list[_Operation] | None = None  # combine() sets it.
         self._last_overlays: dict[int, _Overlay] = {}  # by the numbers of their first steps
-        self._sends_patches = False  # An overlay of whole documents was too large.
+        self._without_paths: set[int] = set()  # The numbers of the dotted patches that have passed their check.
 
     def steps(self, count: int | None = None) -> list[_WriteStep]:
         """Returns the first `count` writes, or all."""
@@ -150,135 +141,70 @@ class _Writes:
         self.table_bodies.pop(step.number, None)
         del self._steps[step.number]
 
-    async def read_overlaid(
-        self, steps: list[_WriteStep], read: Callable[[list[Document]], Awaitable[_R]], is_for_program: bool = False
-    ) -> _R:
-        """Calls `read` with an overlay that shows these steps. With `is_for_program`, the overlay's documents may reach
-        the program without passing a node."""
-        async def work() -> _R:
-            overlay = await (self._entries_of(steps, True) if is_for_program else self._overlay_of(steps))
-            with _blaming_overlay(steps):
-                return await read(overlay)
-
+    async def read_overlaid(self, steps: list[_WriteStep], read: Callable[[list[Document]], Awaitable[_R]]) -> _R:
+        """Calls `read` with an overlay that shows these steps."""
         if not steps:
             return await read([])
         await self.use_table_bodies()
-        has_sent_patches = self._sends_patches
-        try:
-            return await work()
-        except CoracleError as error:
-            if has_sent_patches or error.code != "transaction_too_large" or not _includes_patch(steps):
-                raise
-        self._sends_patches = True
-        return await work()
+        overlay = await self._overlay_of(steps)
+        with _blaming_overlay(steps):
+            return await read(overlay)
 
     async def _overlay_of(self, steps: list[_WriteStep]) -> list[Document]:
         """Extends the last overlay of the same collections where it can. The entries of unchanged documents then keep
         their identity, by which the snapshot knows them."""
         last = self._last_overlays.get(steps[0].number)
-        if last is None or last.form != self._form_of(last.collections) or last.steps != steps[:len(last.steps)]:
-            last = _Overlay([], set(), None, {})
+        if last is None or last.steps != steps[:len(last.steps)]:
+            last = _Overlay([], {})
         changed = steps[len(last.steps):]
         paths = {step.path for step in changed}
         if not last.entries.keys().isdisjoint(paths):
             changed = [step for step in steps if step.path in paths]
-        collections = last.collections | {step.collection for step in changed}
-        form = self._form_of(collections)
-        # Each document keeps the position of its first write, by which an error names it.
-        entries = last.entries | {entry["path"]: entry for entry in await self._entries_of(changed, False)}
-        if form != self._form_of(collections):
-            return await self._overlay_of(steps)
-        self._last_overlays[steps[0].number] = _Overlay(steps, collections, form, entries)
-        return list(entries.values())
-
-    def _form_of(self, collections: set[str]) -> object:
-        """Returns all that decides whether writes are folded."""
-        return self._sends_patches, {name: self._kinds.of(name) for name in collections}
-
-    async def _entries_of(self, steps: list[_WriteStep], is_for_program: bool) -> list[Document]:
-        def depends_on_kind(own: list[_WriteStep]) -> bool:  # A node completes the document of a single put by itself.
-            return len(own) > 1 or _includes_patch(own) or (is_for_program and not _ends_with_delete(own))
-
-        async def entry_of(own: list[_WriteStep]) -> Document:
-            base = self._bases.get(own[0].path)
-            if depends_on_kind(own):
-                if self._needs_order(own):
-                    await self._require_conditions(own, base)
-                    return _ordered_entry(own)
-                self._snapshot.folded.add(own[0].collection)
-            folded = {"path": own[0].path, "document": _replay(own, base)[0]}
-            if self._sends_patches and not is_for_program and len(own) <= _ORDERED_WRITES_MAX:
-                return min(folded, _ordered_entry(own), key=lambda entry: len(_stringify(entry)))
-            return folded
-
-        documents = _by_document(steps)
-        await self._snapshot.load_kinds({own[0].collection for own in documents if depends_on_kind(own)})
+        documents = _by_document(changed)
         await self._read_bases(own[0] for own in documents if own[0].write["method"] == "patch")
         for own in documents:
-            if is_for_program and depends_on_kind(own):
-                await self._find_hidden_table(own[0].collection)
-        return [await entry_of(own) for own in documents]
+            await self._require_valid(own, self._bases.get(own[0].path))
+
+        # Each document keeps the position of its first write, by which an error names it.
+        entries = last.entries | {own[0].path: _ordered_entry(own) for own in documents}
+        self._last_overlays[steps[0].number] = _Overlay(steps, entries)
+        return list(entries.values())
 
     async def preview(self, step: _WriteStep, stored: Document | None = None) -> Any:
         """Returns the document after its only write, whose conditions are left to the commit. A patch needs the stored
-        document, and may change it."""
+        document."""
         method = step.write["method"]
         if method == "delete" or (method == "patch" and stored is None and not step.write.get("create")):
             return None
-        await self._snapshot.load_kinds({step.collection})
-        await self._find_hidden_table(step.collection)
         await self.use_table_bodies()
-
-        if self._needs_order([step]):
-            try:
-                return (await self._replay_at_node([[step]]))["document"]
-            except Conflict as error:
-                if error.code != "transaction_failed":
-                    raise
-                raise Conflict(error.problem["problem"]) from None
-        self._snapshot.folded.add(step.collection)
-        body = self._db._parse(self.texts[step.number].encode())["body"]
-        if method == "patch":
-            base = stored or {"id": await self.stored_id(step.collection, step.id)}
-            return _apply_patch(base, body, self._db._parse)
-        return {"id": body["id"] if "id" in body else await self.stored_id(step.collection, step.id), **body}
+        try:
+            return (await self._replay_at_node([[step]]))["document"]
+        except Conflict as error:
+            if error.code != "transaction_failed":
+                raise
+            raise Conflict(error.problem["problem"]) from None
 
     async def replay_together(self, collection: str, ids: Container[str]) -> dict[str, Document]:
-        """Returns those of these written documents that a node must replay, and can show in a shared read. The others
-        are left to their own reads, which then give their own errors."""
-        await self._snapshot.load_kinds({collection})
-        await self._find_hidden_table(collection)
+        """Returns those of these written documents that a shared read can show. The others are left to their own reads,
+        which then give their own errors."""
         await self.use_table_bodies()
         documents = _by_document(step for step in self.steps() if step.collection == collection and step.id in ids)
         await self._read_bases(own[0] for own in documents if len(own) > 1 and own[0].write["method"] == "patch")
 
-        replayed = [
-            own for own in documents
-            if self._needs_order(own) and not _follow_conditions(own, self._bases.get(own[0].path)).failure
-        ]
+        replayed = [own for own in documents if not _follow_conditions(own, self._bases.get(own[0].path)).failure]
         shown = await self._snapshot.read_own_documents([_ordered_entry(own) for own in replayed])
         return {own[0].id: shown[own[0].path] for own in replayed if own[0].path in shown}
 
     async def stored_id(self, collection: str, id: str) -> object:
         """A schema may make a number of the id in a path."""
-        if (collection in self._kinds.with_schema or self._kinds.of(collection)) and _is_integer_id(id):
-            path = _document_path(collection, id)
-            read = {"path": path, "overlay": [{"path": path, "document": {}}]}
-            reply = await _read_unless_hidden(self._db, collection, "POST", "/v1/reads", {"reads": [read]})
-            if isinstance(reply, dict) and "results" in reply:
-                return reply["results"][0]["document"]["id"]
-        return id
-
-    async def _find_hidden_table(self, collection: str) -> None:
-        """Comes before the program gets a written document that no node has seen. A table's defaults would be missing,
-        and a with block cannot run again once the commit has told that."""
-        async def ask() -> None:
-            async with self._table_mutex:  # Inserts that begin together need only one answer.
-                if self._kinds.may_be_hidden_table(collection):
-                    await self._kinds.ask_if_table(self._db, collection)
-
-        if self._kinds.may_be_hidden_table(collection):
-            await self._snapshot.before_commit(ask)
+        if not _is_integer_id(id):
+            return id
+        await self._snapshot.load_kinds({collection})
+        if collection not in self._kinds.with_schema and not self._kinds.of(collection):
+            return id
+        path = _document_path(collection, id)
+        reply = await _fetch_reads(self._db, [{"path": path, "overlay": [{"path": path, "document": {}}]}])
+        return reply["results"][0]["document"]["id"]
 
     async def combine(self, must_stay_alone: Container[int]) -> None:
         """Leaves one write for each document."""
@@ -290,84 +216,60 @@ class _Writes:
             if len(own) > 1 and any("filter" in step.write for step in own):
                 remedy = "Test the document with tx.get() and where, and leave where out of the writes."
                 raise _second_write(own[1], f"a document that has a write with where. {remedy}")
-        dependent = {own[0].path: own[0] for own in documents if len(own) > 1 and _needs_base(own)}
-        collections = {own[0].collection for own in documents if len(own) > 1}
-        await self._snapshot.load_kinds(collections)
-        await self._read_bases(dependent.values())
-        bases = {path: self._bases[path] for path in dependent}
-        combined = [_DocumentWrites(own, bases.get(own[0].path)) for own in documents]
-        others = {name for name in collections if self._kinds.of(name) != "table"}
-        try:
-            await self._prepare(combined)
-        except Conflict as error:
-            # A patch that fails here may succeed in a table.
-            if error.code != "transaction_failed" or not await self._snapshot.finds_new_table(others):
-                raise
-            await self._prepare(combined)
-        self._combined = combined
 
-    def operations(self) -> tuple[list[str], bool]:
-        """Returns the operations of the commit, and whether they rest on folded writes. Their form depends on what the
-        client knows by now."""
-        repeated = [each.steps for each in self._combined or () if len(each.steps) > 1]
-        folded_paths = {steps[0].path for steps in repeated if not self._needs_order(steps)}
-        is_folded = bool(self._snapshot.folded or folded_paths)
+        repeated = [own for own in documents if len(own) > 1]
+        dependent = [own[0] for own in repeated if _needs_base(own)]
+        await self._read_bases(dependent)
+        bases = {step.path: self._bases[step.path] for step in dependent}
+        for own in repeated:
+            await self._require_valid(own, bases.get(own[0].path))
+
+        # The commit leaves out the patches before a last delete, but they must succeed.
+        deleted = [own for own in repeated if _ends_with_delete(own) and _includes_patch(own)]
+        for collection in dict.fromkeys(own[0].collection for own in deleted):
+            await self._replay_at_node([own for own in deleted if own[0].collection == collection])
+
+        self._combined = []
+        for own in documents:
+            if len(own) == 1:
+                self._combined.append(_Operation(own, None))
+            elif operation := _combined_operation(own, bases.get(own[0].path)):
+                self._combined.append(_Operation(own, _stringify(operation)))
+
+    def operations(self) -> list[str]:
+        """Returns the operations of the commit."""
         if self._combined is None:
-            return [self._single_operation(number, is_folded) for number in range(len(self.texts))], is_folded
-        texts, self._sent = [], []
-        for each in self._combined:
-            if len(each.steps) == 1:
-                texts.append(self._single_operation(each.steps[0].number, is_folded))
-            else:
-                if each.steps[0].path in folded_paths:
-                    write = each.folded or _fold_writes(each.steps, each.base)
-                else:
-                    write = _order_writes(each.steps, each.base)
-                if write is None:
-                    continue
-                texts.append(_stringify(write))
-            self._sent.append(each.steps)
-        return texts, is_folded
+            return self.texts
+        return [text or self.texts[steps[0].number] for steps, text in self._combined]
 
     def renumber(self, problem: Document) -> None:
         """Makes the error of one of these operations name the program's own call."""
-        if 0 <= problem.get("operation", -1) < len(self._sent):
-            step = _blame(self._sent[problem["operation"]], problem.get("problem", {}))
+        if self._combined and 0 <= problem.get("operation", -1) < len(self._combined):
+            # A malformed write is refused before any runs, so its error has no inner problem.
+            step = _blame(self._combined[problem["operation"]].steps, problem.get("problem", problem))
             detail = re.sub(r"^Operation \d+ \(.*?\)", lambda _: step.describe(), problem["detail"])
             problem.update(operation=step.number, detail=detail)
 
-    def _needs_order(self, steps: list[_WriteStep]) -> bool:
-        return _needs_order(steps, self._kinds.of(steps[0].collection))
-
-    def _single_operation(self, number: int, is_folded: bool) -> str:
-        """In a commit with folded writes, a node takes no plain body for a table."""
-        if is_folded:
-            step = self.step(number)
-            if "body" in step.write and self._kinds.of(step.collection) == "table":
-                return _stringify(_order_writes([step], None))
-        return self.texts[number]
-
-    async def _prepare(self, combined: list[_DocumentWrites]) -> None:
-        """Folds the writes that need no order, and raises the errors that the commit would not find."""
-        deleted: dict[str, list[list[_WriteStep]]] = {}
-        for each in (each for each in combined if len(each.steps) > 1):
-            if self._needs_order(each.steps):
-                await self._require_conditions(each.steps, each.base)
-                if _ends_with_delete(each.steps) and _includes_patch(each.steps):
-                    deleted.setdefault(each.steps[0].collection, []).append(each.steps)
-            else:
-                each.folded = _fold_writes(each.steps, each.base)
-        # The commit leaves out the patches before a last delete, but they must succeed.
-        for documents in deleted.values():
-            await self._replay_at_node(documents)
-
-    async def _require_conditions(self, steps: list[_WriteStep], base: Document | None) -> None:
+    async def _require_valid(self, steps: list[_WriteStep], base: Document | None) -> None:
+        """Raises the errors of a document's writes that a node's replay would not find."""
         passed, failure, _ = _follow_conditions(steps, base)
+        # Mere patches must not depend on a read. The commit checks their names against the stored document.
+        if base is not None or steps[0].write["method"] != "patch":
+            await self._reject_paths(passed, base)
         if failure is None:
             return
         if _includes_patch(passed):  # An earlier patch may fail first.
             await self._replay_at_node([passed])
         raise failure
+
+    async def _reject_paths(self, steps: list[_WriteStep], base: Document | None) -> None:
+        """Checks each dotted patch against the version that it changes."""
+        for at, step in enumerate(steps):
+            if step.dotted and step.number not in self._without_paths:
+                before = await self._replay_at_node([steps[:at]]) if at > 0 else base
+                for name in step.dotted:
+                    name.check((before or {}).get("document") or {})
+                self._without_paths.add(step.number)
 
     async def _replay_at_node(self, documents: list[list[_WriteStep]]) -> Document:
         """Reads the first of a collection's documents, and raises if a write of any fails."""

@@ -1,31 +1,27 @@
-// Goal: what sdk/test_ordered_writes.py cannot ask of its driver: transactions on a table that start together, and
+// Goal: what sdk/test_ordered_writes.py cannot ask of its driver: calls on a table that start together, and
 // elements that were read in part.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Coracle, increment } from '../../../sdk/js/coracle.js';
+import { Coracle } from '../../../sdk/js/coracle.js';
 import { withCluster } from '../lib/cluster.js';
 
 const cluster = withCluster();
 const connect = () => new Coracle(cluster.nodes.map((node) => node.url), { combineWrites: true });
 
-test('transactions share the request for the schemas, but not their aborts', async (t) => {
+test('imports share the request for the schemas, but not their aborts', async (t) => {
   const db = connect();
   await db.collection('burst').schema({ properties: { n: { default: 10 } } }, { table: true });
   const request = t.mock.method(db, 'request');
-  const count = (client, id, signal) =>
-    client.transaction(async (tx) => {
-      tx.put('burst', id, {});
-      tx.patch('burst', id, { n: increment(1) });
-      return (await tx.get('burst', id)).n;
-    }, { signal });
-  assert.deepEqual(await Promise.all([...'abc'].map((id) => count(db, id))), [11, 11, 11]);
+  const rows = Array.from({ length: 101 }, () => ({}));
+  const count = async (client, signal) => (await client.collection('burst').addAll(rows, { signal })).length;
+  assert.deepEqual(await Promise.all([count(db), count(db), count(db)]), [101, 101, 101]);
   assert.equal(request.mock.calls.filter((call) => call.arguments[1] === '/v1/schemas').length, 1);
 
   const [other, controller] = [connect(), new AbortController()];
-  const results = Promise.allSettled([count(other, 'd', controller.signal), count(other, 'e')]);
+  const results = Promise.allSettled([count(other, controller.signal), count(other)]);
   controller.abort('aborted');
-  assert.deepEqual((await results).map(({ value, reason }) => value ?? reason), ['aborted', 11]);
+  assert.deepEqual((await results).map(({ value, reason }) => value ?? reason), ['aborted', 101]);
 });
 
 test('a patch cannot store elements of an own document that were read in part', async () => {

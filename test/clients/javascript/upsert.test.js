@@ -50,7 +50,7 @@ test('an upsert that is not awaited counts, and one that fails ends its transact
     await tx.upsert(sites, { n: 1 }, { create: {}, update: { address: increment(1) } }).catch(() => {});
   };
   await assert.rejects(db.transaction(failing), { code: 'patch_not_applicable' });
-  await assert.rejects(sites.upsert({ n: 1 }, { create: {}, update: { 'address.zip': increment(1) } }), /not a path/);
+  await assert.rejects(sites.upsert({ n: 1 }, { create: {}, update: { 'address.zip': increment(1) } }), /not as a path/);
   await assert.rejects(sites.upsert({ n: 2 }, { signal: AbortSignal.abort() }), { name: 'AbortError' });
   assert.deepEqual(await sites.list({}, { fields: 'address' }).toArray(), [{ address: { city: 'Oslo' } }]);
 });

@@ -74,13 +74,17 @@ def served_clients():
 
 
 class Client:
-    """A driver's process. Its attributes are the driver's commands."""
+    """A driver's process. Its attributes are the driver's commands. `release` is a folder with another release's
+    clients and drivers."""
 
-    def __init__(self, language):
-        environment = {**os.environ, **served_clients(), "CORACLE_TOKEN": ""}
+    def __init__(self, language, release=None):
+        command = [release / word.relative_to(ROOT) if release and isinstance(word, Path) else word
+                   for word in DRIVERS[language]]
+        clients = {"PYTHONPATH": f"{release}/sdk/python"} if release else served_clients()
+        environment = {**os.environ, **clients, "CORACLE_TOKEN": ""}
         environment.pop("PYTHONUNBUFFERED", None)  # with it, print() loses the rest of a write that a pause interrupts
         self.process = subprocess.Popen(
-            DRIVERS[language], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, text=True,
+            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, text=True,
             preexec_fn=die_with_parent,
         )
         self.events = queue.Queue()

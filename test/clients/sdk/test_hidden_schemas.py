@@ -9,13 +9,13 @@ from typing import Any
 import pytest
 from conftest import DRIVERS
 from test_late_attempts import HoldingHandler, HoldingProxy, node  # noqa: F401
-from test_ordered_writes import SPELT, STORED, TIME, counted
-from test_transactions import begin, end
+from test_ordered_writes import STORED, TIME
 
 from coracle import Coracle
 from process import run
 
 PAGE = b"<!doctype html><title>Caf\xe9</title>"
+MANY_ROWS = [{"n": 1}] * 101
 CLOSED = 0  # The proxy closes the connection without a response.
 ANSWERS = [
     *((200, body) for body in (PAGE, b"OK", b"", b"null", b'{"ok":true}', b'["a",null]', b'[{"strict":true}]')),
@@ -26,7 +26,7 @@ ANSWERS = [
 
 class HidingHandler(HoldingHandler):
     def do_GET(self) -> None:
-        if self.path != self.server.hidden_path or not self.server.answers:
+        if self.path != "/v1/schemas" or not self.server.answers:
             return self.handle_any()
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
         status, body = self.server.answers.pop()
@@ -37,14 +37,11 @@ class HidingHandler(HoldingHandler):
             self.end_headers()
             self.wfile.write(body)
 
-    do_POST = do_GET
-
 
 @pytest.fixture
 def site(node: Any) -> Iterator[Any]:  # noqa: F811
     with HoldingProxy(node, lambda write: False) as proxy:
         proxy.RequestHandlerClass = HidingHandler
-        proxy.hidden_path = "/v1/schemas"
         yield proxy
 
 
@@ -54,34 +51,20 @@ def declare_times(site: Any, name: str) -> None:
 
 
 @pytest.mark.parametrize("language", DRIVERS)
-def test_transactions_work(connect: Any, site: Any, name: str) -> None:
-    client = connect([site], combine_writes=True)
-    for number, answer in enumerate(ANSWERS):
-        site.answers = [answer] * 10
-        client.transaction(counted(f"{name}-{number}"))
-        assert 0 < len(site.answers) < 10, answer
-        assert site.node.get(f"/v1/collections/{name}-{number}/a").json()["n"] == 1
-
-
-@pytest.mark.parametrize("language", DRIVERS)
-def test_a_new_id_stays_text_if_its_type_is_hidden(connect: Any, site: Any, name: str) -> None:
-    """Only /v1/reads tells whether the schema makes a number of the id."""
-    assert site.node.request("PUT", f"/v1/collections/{name}/schema/current", '{"required":["n"]}').status == 201
-    site.hidden_path = "/v1/reads"
+def test_imports_work(connect: Any, site: Any, name: str) -> None:
+    """An import of many rows without ids asks whether they are serial."""
     client = connect([site])
     for number, answer in enumerate(ANSWERS):
         site.answers = [answer] * 10
-        begin(client).tx("put", name, "7", {"n": number})
-        assert client.tx("get", name, "7") == {"id": "7", "n": number}
-        end(client)
+        id = client.collection(f"{name}-{number}", "add_all", MANY_ROWS)[0]
         assert 0 < len(site.answers) < 10, answer
-        assert site.node.get(f"/v1/collections/{name}/7").json() == {"id": "7", "n": number}
+        assert site.node.get(f"/v1/collections/{name}-{number}/{id}").json()["n"] == 1
 
 
 @pytest.mark.parametrize("combine_writes", [False, True])
 @pytest.mark.parametrize("answer", [(403, PAGE), (502, PAGE)])
 def test_a_with_block_inserts_into_a_table(site: Any, name: str, answer: Any, combine_writes: bool) -> None:
-    """A with block cannot run again, so the client must know the table before it returns a document."""
+    """A with block cannot run again, so the first document that it gets must have the table's defaults."""
     schema = json.dumps({"properties": {"n": {"default": 0}}})
     assert site.node.request("PUT", f"/v1/collections/{name}/schema/current?table=true", schema).status == 201
     site.answers = [answer] * 10
@@ -100,15 +83,8 @@ def test_commands_work(site: Any, tmp_path: Path) -> None:
     assert len(site.node.get("/v1/collections/hidden").json()) == len(ANSWERS)
 
 
-@pytest.mark.parametrize("language", DRIVERS)
-def test_a_passing_failure_hides_nothing(connect: Any, site: Any, name: str, tmp_path: Path) -> None:
+def test_a_passing_failure_hides_nothing(site: Any, name: str, tmp_path: Path) -> None:
     declare_times(site, name)
-    site.answers = [(502, PAGE), (CLOSED, b"")]
-    client = connect([site])
-    begin(client).tx("put", name, "a", {"at": SPELT})
-    assert client.tx("get", name, "a")["at"] == STORED
-    end(client)
-
     site.answers = [(502, PAGE), (CLOSED, b"")]
     rows = "id,at\nb,1 Mar 2026 11:00Z\n"
     run(tmp_path, "import", "-", "--collection", name, "--node", site.url, input=rows, status=0)

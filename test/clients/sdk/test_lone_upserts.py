@@ -159,7 +159,8 @@ def test_the_transaction_does_not_guess_its_result(connect, cluster, name, proxy
         return cluster.leader.request("PATCH", path, json.dumps([{"op": "increment", "path": "/n", "value": number}]))
 
     def interfere(seen):
-        if seen == "POST /v1/reads" and len(commits) < patches_n:
+        # The read with the overlay is the last before a commit.
+        if seen == "POST /v1/reads" and b'"overlay"' in proxy.bodies[-1] and len(commits) < patches_n:
             add(10)
         elif seen == COMMIT:
             commits.append(seen)

@@ -1,23 +1,22 @@
-"""Goal: a transaction's reads and combined writes have a table's defaults and a strict collection's times, even if the
-client does not know of the table yet. Other collections cost no further request. test_random_tables.py mixes all calls;
-here are the examples, the errors, and clients with outdated knowledge."""
+"""Goal: a transaction's reads and combined writes have a table's defaults and a strict collection's times. The client
+needs no knowledge of the schemas for that. test_random_tables.py mixes all calls; here are the examples and the
+errors."""
 
 import asyncio
 import json
 from typing import Any
 
 import pytest
-from conftest import Client
 from operators import op
 from test_cases import closed, increment, kind, stored  # noqa: F401
 from test_python import run
 from test_reads import fill
 from test_transactions import begin, end
 
-from coracle import AsyncCoracle, Conflict, Coracle
+from coracle import AsyncCoracle, Coracle
 
 DONE = {"result": None}
-COMMIT, READS, SCHEMAS = "POST /v1/transactions", "POST /v1/reads", "GET /v1/schemas"
+COMMIT, READS = "POST /v1/transactions", "POST /v1/reads"
 COUNTER = {"n": {"type": "integer", "default": 10, "maximum": 99}}
 TIME = {"type": "string", "format": "date-time"}
 SPELT, STORED = "2026-03-01 14:00+03", "2026-03-01T11:00:00.000Z"
@@ -39,22 +38,14 @@ def counted(name: str, amount: int = 1, id: str = "a") -> list:
     return [["put", name, id, {}, {}], ["patch", name, id, {"n": increment(amount, min=0)}, {}]]
 
 
-def declare_unnoticed(client: Client, cluster: Any, name: str) -> str:
-    """Makes a table of a collection for which the client has just folded writes."""
-    client.transaction([["put", name, "a", {}, {}], ["delete", name, "a", {}]])
-    declare(cluster, name)
-    return name
-
-
 def test_each_write_is_completed(connect: Any, cluster: Any, proxy: Any, name: str) -> None:
     declare(cluster, name)
     client = connect([proxy], combine_writes=True)
     client.transaction(counted(name))
     client.transaction([["patch", name, "a", change, {}] for change in ({"n": None}, {"n": increment(2)})])
-    # One commit folds for a plain collection, and has a single write to the table.
     client.transaction([*counted(f"{name}-plain"), ["add", name, {"id": 5}, {}]])
     assert stored(cluster, name) == [{"id": 5, "n": 10}, {"id": "a", "n": 12}]
-    assert proxy.seen == [SCHEMAS, COMMIT, COMMIT, SCHEMAS, COMMIT]
+    assert proxy.seen == [COMMIT] * 3
 
     begin(client, combine_writes=False).tx("put", name, "a", {})
     client.tx("patch", name, "b", {"n": increment(1)}, create=True)
@@ -99,61 +90,30 @@ def test_errors_name_the_programs_call(connect: Any, cluster: Any, name: str) ->
     assert client.begin("tx", "get", name, "a").error()["code"] == "transaction_conflict"
 
 
-def test_only_other_spellings_of_times_cost_requests(connect: Any, cluster: Any, proxy: Any, name: str) -> None:
+def test_only_a_strict_schema_converts_times(connect: Any, cluster: Any, proxy: Any, name: str) -> None:
     declare(cluster, name, {"at": {"type": "array", "items": TIME}}, "strict=true")
     client = connect([proxy], combine_writes=True)
-    for collection, given, shown, requests in (
-        (f"{name}-plain", SPELT, [SPELT, STORED], [SCHEMAS, COMMIT]),
-        (f"{name}-plain", SPELT, [SPELT, STORED], [COMMIT]),
-        (name, SPELT, [STORED], [SCHEMAS, READS, COMMIT]),
-        (name, STORED, [STORED], [COMMIT]),
-    ):
+    for collection, shown in ((f"{name}-plain", [SPELT, STORED]), (name, [STORED])):
         proxy.seen.clear()
-        begin(client).tx("put", collection, "a", {"at": [given]})
+        begin(client).tx("put", collection, "a", {"at": [SPELT]})
         client.tx("patch", collection, "a", {"at": {"$include": STORED}})
         assert client.tx("get", collection, "a")["at"] == shown
         assert end(client) == DONE and stored(cluster, collection)[0]["at"] == shown
-        assert proxy.seen == requests and (b'"writes"' in proxy.bodies[-1]) == (READS in requests)
+        assert proxy.seen == [READS, COMMIT]
 
 
-def test_a_new_table_needs_no_second_run_without_reads(connect: Any, cluster: Any, name: str) -> None:
+def test_a_new_table_counts_at_once(connect: Any, cluster: Any, name: str) -> None:
     client = connect(combine_writes=True)
-    for amount in (1, -1):  # The second fails when it is folded.
-        table = declare_unnoticed(client, cluster, f"{name}{amount}")
-        begin(client)
-        for write in counted(table, amount):
-            client.tx(*write[:-1])
-        assert end(client) == DONE and stored(cluster, table) == [{"id": "a", "n": 10 + amount}]
+    client.transaction(counted(name))
+    declare(cluster, name)
+    client.transaction(counted(name, -1))
+    begin(client).tx("put", name, "b", {})
+    assert client.tx("get", name, "b") == {"id": "b", "n": 10}
+    assert end(client) == DONE and [each["n"] for each in stored(cluster, name)] == [9, 10]
 
     # These cancel out, and fail only in a table.
-    declare_unnoticed(client, cluster, name)
-    writes = [["patch", name, "a", {"n": increment(1, max=5)}, {"create": True}], ["delete", name, "a", {}]]
+    writes = [["patch", name, "c", {"n": increment(1, max=5)}, {"create": True}], ["delete", name, "c", {}]]
     assert client.begin("transaction", writes).error()["problem"]["problem"]["code"] == "increment_out_of_range"
-
-
-def test_a_function_that_has_missed_defaults_runs_again(connect: Any, cluster: Any, name: str) -> None:
-    client = connect(combine_writes=True)
-    for ending in ("commits", "throws", "cancels", "reads", "is-refused", "learns-elsewhere"):
-        table = declare_unnoticed(client, cluster, f"{name}-{ending}")
-        begin(client)
-        if ending == "is-refused":
-            client.tx("patch", name, "missing", {})
-        client.tx("put", table, "a", {})
-        assert client.tx("get", table, "a") == {"id": "a"}
-        if ending == "cancels":
-            client.tx("delete", table, "a")
-        if ending == "reads":
-            assert client.begin("tx", "count", table, {}).error()["code"] == "transaction_conflict"
-        if ending == "learns-elsewhere":
-            client.transaction(counted(table, id="b"))
-        assert (end(client, fail="no default") if ending == "throws" else end(client)) == {"run": 2}, ending
-        client.tx("add", table, {"id": "a"})
-        assert client.tx("get", table, "a") == {"id": "a", "n": 10}
-        assert end(client) == DONE
-
-    begin(client).tx("put", name, "a", {})
-    client.tx("get", name, "a")
-    assert end(client, fail="its own")["message"] == "its own"
 
 
 def test_a_function_runs_again_if_a_default_that_it_has_read_changes(connect: Any, cluster: Any, name: str) -> None:
@@ -172,38 +132,6 @@ def test_a_function_runs_again_if_a_default_that_it_has_read_changes(connect: An
         assert end(client) == DONE
 
 
-def test_a_folded_commit_takes_effect_once(connect: Any, cluster: Any, proxy: Any, name: str) -> None:
-    client = connect([proxy], combine_writes=True)
-    twice = [["patch", name, "a", {"n": increment(1)}, {"create": True}]] * 2
-    proxy.once(COMMIT, lambda: declare(cluster, name))
-    client.transaction(twice)
-    assert stored(cluster, name) == [{"id": "a", "n": 2}]
-
-    proxy.once(COMMIT, "keep")
-    client.transaction(twice)
-    declare(cluster, name, query="table=false")
-    assert proxy.kept.get()().code == "idempotency_key_reused"
-    assert stored(cluster, name) == [{"id": "a", "n": 4}]
-
-
-def test_a_client_knows_its_own_declaration(connect: Any, name: str) -> None:
-    client = connect(combine_writes=True)
-    client.transaction([["put", name, "a", {}, {}]] * 2)
-    client.collection(name, "schema", {"properties": {"at": TIME}}, strict=True)
-    begin(client).tx("put", name, "a", {"at": SPELT})
-    assert client.tx("get", name, "a")["at"] == STORED
-
-
-def test_hidden_schemas(connect: Any, cluster: Any, proxy: Any, name: str) -> None:
-    declare(cluster, name)
-    proxy.once(SCHEMAS, 403)
-    client = connect([proxy], combine_writes=True)
-    client.transaction(counted(name))
-    proxy.seen.clear()
-    client.transaction(counted(name, id="b"))
-    assert [each["n"] for each in stored(cluster, name)] == [11, 11] and proxy.seen == [COMMIT]
-
-
 def test_a_limited_token(connect: Any, closed: Any, language: str) -> None:  # noqa: F811
     name = f"mail-{language}"
     early, late = (connect([closed.follower], token=closed.limited, combine_writes=True) for _ in range(2))
@@ -218,22 +146,7 @@ def test_a_limited_token(connect: Any, closed: Any, language: str) -> None:  # n
 # ---- Only in Python; javascript/ordered_writes.test.js has the counterparts
 
 
-def test_a_with_block_that_has_missed_defaults_is_a_conflict(cluster: Any, name: str) -> None:
-    def read_own_write() -> Any:
-        with db.transaction() as tx:
-            tx.put(name, "a", {})
-            return tx.get(name, "a")["n"]
-
-    with Coracle(cluster.leader.url) as db:
-        with pytest.raises(KeyError):
-            read_own_write()
-        declare(cluster, name)
-        with pytest.raises(Conflict, match="has become a table"):
-            read_own_write()
-        assert read_own_write() == 10
-
-
-def test_the_commit_waits_for_a_task_that_asks_for_the_schemas(cluster: Any, name: str) -> None:
+def test_the_commit_waits_for_a_task_that_reads_an_own_write(cluster: Any, name: str) -> None:
     async def copy(tx: Any) -> None:
         tx.put(name, "b", {"n": (await tx.get(name, "a"))["n"] + 1})
 

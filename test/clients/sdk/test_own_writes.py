@@ -90,13 +90,32 @@ def test_each_write_keeps_its_conditions(connect, cluster, name):
     ):
         problem = client.begin("transaction", writes).error()["problem"]
         assert (problem["operation"], problem["problem"]["code"]) == (operation, code), writes
-    for mistake in ({"$set": {"n": 1}}, {"at.x": 1}, {"at.x": increment(1)}):
-        writes = [["put", name, "a", {"at": {}}, {}], ["patch", name, "a", mistake, {}]]
-        assert client.begin("transaction", writes).error()["error"] == "misuse"
+    for mistake in ({"$inc": {"n": 1}}, {"at.x": 1}, {"at.x": increment(1)}):
+        writes = [["put", name, "a", {"at": {}}, {}], ["patch", name, "a", mistake, {}], put]
+        error = client.begin("transaction", writes).error()
+        assert next(iter(mistake)) in error["message"]
+        assert error["error"] == "misuse" or error["problem"]["operation"] == 1, error
     client.transaction(cancelled)
     assert stored(cluster, name) == ACCOUNTS
     client.transaction([put, ["delete", name, "a", {"if_revision": revision}]])
     assert stored(cluster, name) == ACCOUNTS[1:]
+
+
+def test_a_document_that_is_put_again_and_again_is_sent_once(connect, cluster, name):
+    client, text = connect(combine_writes=True), "x" * 400_000
+    puts = [["put", name, "a", {"text": text, "n": n}, {}] for n in range(4)]
+    client.transaction(puts)
+    assert stored(cluster, name) == [{"id": "a", "text": text, "n": 3}]
+    too_low = ["patch", name, "a", {"n": increment(-4, min=0)}, {}]
+    assert client.begin("transaction", [*puts, too_low, puts[0]]).error()["problem"]["operation"] == 4
+
+
+def test_a_document_takes_a_thousand_patches(connect, cluster, name):
+    client, count = connect(combine_writes=True), ["patch", name, "a", {"n": increment(1)}, {"create": True}]
+    client.transaction([count] * 1000)
+    error = client.begin("transaction", [count] * 1001).error()
+    assert error["code"] == "transaction_too_large" and "summing the increments" in error["message"]
+    assert stored(cluster, name) == [{"id": "a", "n": 1000}]
 
 
 def test_combined_patches_equal_separate_ones(connect, cluster, name):

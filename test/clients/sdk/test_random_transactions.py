@@ -3,7 +3,7 @@ run random ones at once while leaders are killed. SQL replays them in the order 
 reads and the same data. A transaction that was refused must fail in SQL too, at some moment while it ran.
 
     CORACLE_REPLAY='5000 postgres'    transactions, and the database (100 and sqlite; make torture NAME=replay)
-    CORACLE_REPLAY_TABLE=cards        the collection that is declared as a table, and so gets ordered writes (lists)
+    CORACLE_REPLAY_TABLE=cards        the collection that is declared as a table (lists)
     CORACLE_REPLAY_LONG=0.3           the share of transactions that are long enough to leave out reads (0)"""
 
 import itertools

@@ -221,7 +221,7 @@ def test_a_lost_response_gives_the_own_result(connect, cluster, name, proxy):
 def test_hidden_indexes_double_nothing(connect, cluster, name, proxy):
     call, fail = methods_of(connect([proxy]), name)
     call("index", "email", unique="caseless")
-    for pattern in ("GET /v1/schemas", "GET /v1/indexes", "GET /v1/indexes"):
+    for pattern in ("GET /v1/indexes", "GET /v1/indexes"):
         proxy.once(pattern, 403)
     ada = call("upsert", ADA)
     assert kind(fail("upsert", {"email": "ADA@example.org"})) == ("Conflict", "not_unique")
