@@ -6,7 +6,8 @@
  * For a count, a total or a $has, a write that keeps the tested fields is harmless.
  *
  * Derived fields are found for documents that no part remembers, and a write's two versions do not show them.
- * So any write to the collections of such a read may change its result. */
+ * So any write to the collection of a join or a $has may change the result of such a read. The root's filter
+ * keeps only its conditions on stored fields, by which the caller judges the other writes. */
 #include "relation/internal.h"
 
 struct write_judge {
@@ -43,6 +44,29 @@ static enum evaluation has_may_hold(struct id_test *test, struct slice value, si
   return evaluation_from(known != NULL ? known->n > 0 : !test->condition->is_negated);
 }
 
+static enum evaluation any_has_may_hold(struct id_test *test, struct slice value, size_t *budget) {
+  (void)value, (void)budget;
+  return evaluation_from(!test->condition->is_negated);
+}
+
+static enum evaluation derivation_may_hold(struct derivation *derivation, struct evaluator *evaluator,
+                                           bool is_new, size_t *budget) {
+  (void)derivation, (void)evaluator, (void)is_new, (void)budget;
+  return EVALUATION_HOLDS;
+}
+
+/* Makes the root's filter hold for each document that meets its conditions on stored fields. */
+static void keep_only_stored_conditions(struct relations *all) {
+  /* A child of a parent that the walk has not reached is not on the page, but counts towards the total. */
+  parent_walk_withdraw(all);
+  all->derived->derivation.evaluate = derivation_may_hold;
+  for (size_t i = 1; i < all->n; i++) {
+    struct part *part = all->parts[i];
+    if (part->run->listed != NULL) id_test_forget_ids(&part->has);
+    part->has.evaluate = any_has_may_hold;
+  }
+}
+
 void relations_freeze(struct relations *all) {
   if (all == NULL || all->run->judge != NULL) return;
   all->run->judge = memory_zalloc(sizeof *all->run->judge);
@@ -51,6 +75,7 @@ void relations_freeze(struct relations *all) {
     all->parts[i]->refers.evaluate = refers_to_known_id;
     sweep_close(all->parts[i]);
   }
+  if (all->derived != NULL && all->run->options.judges_writes) keep_only_stored_conditions(all);
 }
 
 static enum evaluation evaluate_version(struct write_judge *j, struct part *part, struct slice body,
@@ -97,8 +122,8 @@ static enum evaluation judge_part(struct write_judge *j, struct part *part, cons
   return EVALUATION_FAILS;
 }
 
-static bool reads_collection(const struct relations *all, struct slice collection) {
-  for (size_t i = 0; i < all->n; i++)
+static bool is_read_by_inner_part(const struct relations *all, struct slice collection) {
+  for (size_t i = 1; i < all->n; i++)
     if (slice_equal(part_collection(all->parts[i]), collection)) return true;
   return false;
 }
@@ -107,7 +132,7 @@ enum evaluation relations_judge_write(struct relations *all, const struct judged
                                       size_t *budget) {
   struct write_judge *j = all->run->judge;
   assert(all->run->options.judges_writes && j != NULL);
-  if (all->derived != NULL) return evaluation_from(reads_collection(all, write->collection));
+  if (all->derived != NULL) return evaluation_from(is_read_by_inner_part(all, write->collection));
   enum evaluation conflict = EVALUATION_FAILS;
   for (; j->part < all->n && conflict == EVALUATION_FAILS; j->part++) {
     conflict = *budget > 0 ? judge_part(j, all->parts[j->part], write, budget) : EVALUATION_MORE;

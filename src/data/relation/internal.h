@@ -301,6 +301,8 @@ void parent_walk_report(const struct part *, struct part_report *);
 /* Returns the field of an index that would make the join's walk possible or cheaper, and sets its part. It
  * has no steps if there is none. */
 struct json_path parent_walk_advise(const struct part *join, const struct part **indexed);
+/* Takes the listed parents out of the root's filter, once the scan has ended. */
+void parent_walk_withdraw(struct relations *);
 size_t parent_walk_bytes(const struct parent_walk *); /* accepts NULL */
 void parent_walk_free(struct relations *);
 

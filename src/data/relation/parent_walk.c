@@ -286,6 +286,10 @@ struct json_path parent_walk_advise(const struct part *join, const struct part *
   return is_advised ? join->derived_paths->paths[w->key->number] : (struct json_path){0};
 }
 
+void parent_walk_withdraw(struct relations *all) {
+  if (all->run->walk != NULL) unlist_parents(all->run->walk);
+}
+
 size_t parent_walk_bytes(const struct parent_walk *w) {
   if (w == NULL) return 0;
   return sizeof *w + 2 * ARRAY_BYTES(w->ids) + (w->is_scanning ? scan_memory_bytes(&w->scan) : 0);

@@ -100,11 +100,12 @@ void relations_advise_index(const struct relations *, struct bytes *advice);
 struct judged_write {
   struct slice collection, id, old_body, new_body;
 };
-/* Ends the reading of documents. From now on, a $has holds unless the run knows that it fails. Accepts NULL.
- */
+/* Ends the reading of documents. From now on, a $has holds unless the run knows that it fails. With derived
+ * fields and `judges_writes`, the root's filter tests only its conditions on stored fields. Accepts NULL. */
 void relations_freeze(struct relations *);
 /* Returns EVALUATION_HOLDS if the write may change what a part of the frozen run has found, or which of the
- * root's documents meet a $has. After EVALUATION_MORE, call it again with the same write. */
+ * root's documents meet a $has. After EVALUATION_MORE, call it again with the same write. The caller
+ * judges what the write does to the root's own documents. */
 enum evaluation relations_judge_write(struct relations *, const struct judged_write *, size_t *budget);
 
 #endif

@@ -174,6 +174,13 @@ static struct evaluator *evaluator_of(struct footprint *f, struct footprint_list
   return list->evaluator;
 }
 
+/* The versions of a write do not show joined or computed values. So for such a read, any version that meets
+ * the conditions on stored fields may change the result. */
+static bool has_derived_fields(const struct footprint_list *list) {
+  const struct relations *relations = list->read->listing->relations;
+  return relations != NULL && relations->derived != NULL;
+}
+
 /* Finds the bearing of a version, whose body is empty if it is missing, and the sort values of a match.
  * Returns false if the budget ran out. */
 static bool find_bearing(struct footprint *f, struct footprint_list *list, struct slice body,
@@ -191,6 +198,7 @@ static bool find_bearing(struct footprint *f, struct footprint_list *list, struc
     *bearing = BEARING_NONE;
     return !f->is_within;
   }
+  if (has_derived_fields(list)) return true; /* its place is unknown */
   evaluator_place(evaluator, place);
   if (list->read->only_counts || s->grouping != NULL ||
       (list->has_last && order_compare(&s->query, place, &list->last) > 0))
@@ -291,6 +299,7 @@ static bool compare_with_list(struct footprint *f, size_t *budget) {
         (read->id.at != NULL && !slice_equal(read->id, f->write.id)))
       return end_list(f, false, budget);
     if (!find_bearing(f, list, old, &f->old_bearing, &f->old_place, budget)) return false;
+    if (has_derived_fields(list) && f->old_bearing != BEARING_NONE) return true;
     if (list->needs_any_match) { /* it holds as long as the view's first matches stay matches */
       if (f->old_bearing == BEARING_SHOWN && (list->has_rewritten_match || may_replace_old(f))) break;
       return end_list(f, false, budget);
@@ -301,6 +310,7 @@ static bool compare_with_list(struct footprint *f, size_t *budget) {
     break;
   case COMPARES_NEW:
     if (!find_bearing(f, list, f->write.body, &new_bearing, &new_place, budget)) return false;
+    if (has_derived_fields(list)) return end_list(f, new_bearing != BEARING_NONE, budget);
     if (list->needs_any_match) {
       list->has_rewritten_match = true;
       return end_list(f, new_bearing == BEARING_NONE, budget);

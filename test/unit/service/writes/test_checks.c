@@ -356,6 +356,15 @@ TEST(a_new_proposal_checks_again) {
 #define OVER_38 "'path':'stays','filter':{'j.age':{'gt':38}}" JOIN(GUEST)
 #define DAYS(more) "'path':'guests'" more JOIN("'sum':'stays','by':'guest','of':'day'")
 #define TWICE "'path':'stays/a','compute':{'x':{'times':['day',2]}}" ONLY("room")
+#define DOUBLED ",'compute':{'x':{'times':['day',2]}}"
+#define REVENUE ROOM_7 DOUBLED ",'sum':'x'"
+#define LATE_IN_7 "'path':'stays','filter':{'room':7,'x':{'gt':8}}" DOUBLED
+#define OVER_38_IN_8 "'path':'stays','filter':{'room':8,'j.age':{'gt':38}}" JOIN(GUEST)
+/* Each guest's id names a stay too, once a write has made that. */
+#define AFTER_DAY_1 "'path':'stays','filter':{'room':7,'j.day':{'gt':1}}" JOIN("'one':'stays','by':'guest'")
+#define BESIDE_ROOM_9                                                                                        \
+  "'path':'stays','sum':'x','filter':{'room':7,'$has':{'one':'stays','by':'guest','filter':{'room':9}}"      \
+  "}" DOUBLED
 
 static const struct race {
   const char *read, *condition; /* without a condition, the check has the read's etag */
@@ -482,6 +491,25 @@ static const struct race {
     {DAYS(",'filter':{'j':{'gt':1}}"), NONE, {"stays", "z", "'guest':'bob','day':1", 0, 0}, FAILS},
     {TWICE, NULL, {"stays", "a", "'room':7,'day':2", 0, 0}, FAILS},
     {TWICE, NULL, {"stays", "a", "'room':7,'day':1", 0, 0}, WAITS},
+
+    /* With derived fields, a write is harmless if both its versions fail the conditions on stored fields. */
+    {REVENUE, NULL, {"stays", "z", "'room':8,'day':5", 0, 0}, PASSES},
+    {REVENUE, NULL, {"stays", "e", "'room':9,'day':5", 0, COMMAND_TRANSACTION}, PASSES},
+    {REVENUE, NULL, {"stays", "e", NULL, 0, 0}, PASSES},
+    {REVENUE, NULL, {"stays", "z", "'room':7,'day':5", 0, 0}, FAILS},
+    {REVENUE, NULL, {"stays", "e", "'room':7,'day':5", 0, COMMAND_BATCH}, FAILS},
+    {REVENUE, NULL, {"stays", "a", "'room':8,'day':1", 0, 0}, FAILS},
+    {REVENUE, NULL, {"stays", "a", NULL, 0, 0}, FAILS},
+    {REVENUE, NULL, {"stays", NULL, NULL, 0, 0}, FAILS},
+    {LATE_IN_7, NONE, {"stays", "z", "'room':8,'day':5", 0, 0}, PASSES},
+    {LATE_IN_7, NONE, {"stays", "z", "'room':7,'day':5", 0, 0}, FAILS},
+    {LATE_IN_7, NONE, {"stays", "z", "'room':7,'day':1", 0, 0}, WAITS},
+    {OVER_38_IN_8, NULL, {"stays", "z", "'room':7,'guest':'bob'", 0, 0}, PASSES},
+    {OVER_38_IN_8, NULL, {"stays", "z", "'room':8,'guest':'bob'", 0, 0}, FAILS},
+    {OVER_38_IN_8, ANY, {"stays", "z", "'room':7,'guest':'bob'", 0, 0}, PASSES},
+    /* A parent in the same collection need not meet them. */
+    {AFTER_DAY_1, NULL, {"stays", "ada", "'room':9,'day':2", 0, 0}, FAILS},
+    {BESIDE_ROOM_9, NULL, {"stays", "ada", "'room':9", 0, 0}, FAILS},
 };
 
 TEST(a_check_holds_for_pending_writes) {
@@ -516,6 +544,33 @@ TEST(a_check_holds_for_writes_between_its_slices) {
         fail_msg("race %td after %zu slices: %s", race - races, slices, c.body);
       client_close(&c);
     }
+}
+
+/* The page needs only the stays of the youngest guests, but its total counts all. */
+TEST(a_check_that_has_walked_parents_sees_the_children_of_later_ones) {
+  static const char read[] = "'path':'stays','filter':{'room':1},'sort':'j.age','limit':1" JOIN(GUEST);
+  struct client c;
+  char id[16], fields[64], condition[TEXT_BYTES];
+  client_open(&c, LEADER, API_REDIRECT);
+  ask(&c, "PUT", "/v1/collections/stays/indexes/guest", NULL, NULL);
+  ask(&c, "PUT", "/v1/collections/guests/indexes/age", NULL, NULL);
+  for (int i = 0; i < 300; i++) {
+    snprintf(id, sizeof id, "g%d", i);
+    snprintf(fields, sizeof fields, "'age':%d", i);
+    store(&c, (struct write){"guests", id, fields, 0, 0});
+    snprintf(fields, sizeof fields, "'room':1,'guest':'g%d'", i);
+    store(&c, (struct write){"stays", id, fields, 0, 0});
+  }
+  ask(&c, "POST", "/v1/reads", JSON, quoted("{'reads':[{%s,'explain':true}]}", read));
+  if (strstr(c.body, "\"walk\"") == NULL) fail_msg("no walk: %s", c.body);
+
+  read_condition(&c, read, condition);
+  propose(&c, (struct write){"stays", "late", "'room':1,'guest':'g299'", 0, 0});
+  begin(&c, read, condition);
+  assert_false(proposes(&c));
+  finish(&c);
+  assert_int_equal(c.status, 409);
+  client_close(&c);
 }
 
 /* The second patch would fail on the stored version, but the first one gives it its base. */
@@ -846,9 +901,17 @@ TEST(a_committed_check_with_relations_was_true_at_its_place) {
       "'path':'lists'" JOIN(PART("max", "cards", ",'of':'ups'")) ONLY("id"),
       "'path':'cards/a','compute':{'x':{'plus':['n','j.n']}}" JOIN(PART("one", "lists", "")) ONLY("id,j"),
       "'path':'cards','compute':{'x':{'minus':[1,'n']}}" ONLY("id"),
+      "'path':'cards','filter':{'up':'a'},'compute':{'x':{'plus':[1,'n']}},'sum':'x'",
+      "'path':'cards','filter':{'up':'a','x':2},'compute':{'x':{'plus':[1,'n']}}",
+      "'path':'cards','filter':{'$or':[{'up':'a'},{'x':2}]},'compute':{'x':{'plus':[1,'n']}},'limit':0",
+      "'path':'cards','filter':{'n':1,'j.n':1},'limit':0" JOIN(PART("one", "lists", "")),
+      "'path':'cards','filter':{'n':1,'j.n':0},'limit':0" JOIN(PART("one", "cards", "")),
+      "'path':'cards','filter':{'n':1},'sort':'j.n','limit':1" JOIN(PART("one", "lists", "")),
+      "'path':'cards','filter':{'n':1,'$not':{'$has':{" PART(
+          "one", "lists", N_IS_1) "}}},'compute':{'x':{'plus':[1,'n']}},'sum':'x'",
   };
   const char *given = getenv("CORACLE_RACES");
-  const size_t rounds = given != NULL ? strtoul(given, NULL, 10) : 2400;
+  const size_t rounds = given != NULL ? strtoul(given, NULL, 10) : 3100;
   size_t passed_n = 0;
   for (unsigned round = 0; round < rounds; round++) {
     struct client c;
