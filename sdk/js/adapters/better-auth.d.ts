@@ -23,7 +23,7 @@ export interface CoracleAdapterOptions {
  *    may have gaps.
  *  - `joins: true` reads a session and its user in one request. A one-to-many join takes further requests.
  *
- *  The adapter passes better-auth 1.7's test suites. It differs from PostgreSQL in these ways:
+ *  The adapter needs better-auth 1.7.16 or later, and passes its test suites. It differs from PostgreSQL in these ways:
  *  - A transaction, such as a sign-up, takes no locks. It runs again, with its `before` hooks, if another write changes
  *    what it has read. It may write 1,000 rows, and reports a duplicate only when it commits.
  *  - The adapter enforces `references` itself. Outside a transaction that takes separate requests, so a row that is

@@ -20,6 +20,7 @@ import { Scope } from './transactional.js';
 /** @typedef {{fields: string[], unique: boolean}} Index */
 
 const INDEX_FIELDS_MAX = 4;
+const OLDEST_VERSION = '1.7.16';
 /** Coracle's operator for each of better-auth's: with regard to case, and without.
  *  @type {Record<string, ((value: any) => unknown)[]>} */
 const OPERATORS = {
@@ -314,6 +315,17 @@ function operationsOf(db, scope, namePrefix, declared, context) {
   };
 }
 
+/** better-auth exports no version, and notes it globally only once it has started. So each transaction looks there. */
+function requireRecentVersion() {
+  const version = /** @type {any} */ (globalThis)[Symbol.for('better-auth:global')]?.version;
+  if (typeof version !== 'string' || version.localeCompare(OLDEST_VERSION, 'en', { numeric: true }) >= 0) return;
+  throw new Error(
+    `Coracle's adapter needs better-auth ${OLDEST_VERSION} or later, but this is ${version}. If a transaction runs ` +
+      'again, that version also calls the "after" hooks of its first run, for rows that were never stored. ' +
+      'Run: npm install better-auth@latest',
+  );
+}
+
 /** @param {Coracle} db @param {import('./better-auth.js').CoracleAdapterOptions} [options] */
 export function coracleAdapter(db, { prefix: namePrefix = '', usePlural, debugLogs, ...others } = {}) {
   if (typeof db?.collection !== 'function') throw new TypeError('coracleAdapter() needs a client: new Coracle(nodes).');
@@ -331,7 +343,10 @@ export function coracleAdapter(db, { prefix: namePrefix = '', usePlural, debugLo
       supportsJSON: true,
       supportsArrays: true,
       supportsDates: false,
-      transaction: (work) => scope.atomically((own) => work(adapterIn(own, options))).catch(markDuplicate),
+      async transaction(work) {
+        requireRecentVersion();
+        return scope.atomically((own) => work(adapterIn(own, options))).catch(markDuplicate);
+      },
       // The client reads an integer beyond 2^53 as a bigint.
       customTransformOutput: ({ data, fieldAttributes }) =>
         fieldAttributes.type === 'number' && typeof data === 'bigint' ? Number(data) : data,

@@ -241,6 +241,21 @@ test('a deletion follows the references of the schema, children first', async (t
   assert.deepEqual(await counts(), [0, 0, 0]);
 });
 
+test('a transaction needs better-auth 1.7.16', async () => {
+  const { adapter } = await newAuth('version.').$context;
+  const noted = globalThis[Symbol.for('better-auth:global')];
+  assert.match(noted.version, /^\d+\.\d+\.\d+/); // The adapter looks for the version there.
+  const installed = noted.version;
+  const transactWith = (version) => {
+    noted.version = version;
+    return adapter.transaction(async () => 'ran').finally(() => (noted.version = installed));
+  };
+  for (const version of ['1.6.30', '1.7.0', '1.7.9', '1.7.15']) {
+    await assert.rejects(transactWith(version), { message: new RegExp(`1.7.16 or later, but this is ${version}.*npm install`) });
+  }
+  for (const version of ['1.7.16', '1.7.100', '1.10.0', '2.0.0']) assert.equal(await transactWith(version), 'ran');
+});
+
 test('better-auth recognises a duplicate', async () => {
   const { isUniqueViolation } = await import('../node_modules/@better-auth/core/dist/db/errors.mjs');
   const adapter = withItems('twice.', { name: { type: 'string', unique: true } });
