@@ -546,8 +546,9 @@ TEST(a_check_holds_for_writes_between_its_slices) {
     }
 }
 
-/* The page needs only the stays of the youngest guests, but its total counts all. */
-TEST(a_check_that_has_walked_parents_sees_the_children_of_later_ones) {
+/* The page needs only the stays of the youngest guests, but its total counts all, and any other guest may
+ * become the youngest. */
+TEST(a_check_that_has_walked_parents_sees_later_ones_and_their_children) {
   static const char read[] = "'path':'stays','filter':{'room':1},'sort':'j.age','limit':1" JOIN(GUEST);
   struct client c;
   char id[16], fields[64], condition[TEXT_BYTES];
@@ -564,12 +565,16 @@ TEST(a_check_that_has_walked_parents_sees_the_children_of_later_ones) {
   ask(&c, "POST", "/v1/reads", JSON, quoted("{'reads':[{%s,'explain':true}]}", read));
   if (strstr(c.body, "\"walk\"") == NULL) fail_msg("no walk: %s", c.body);
 
-  read_condition(&c, read, condition);
-  propose(&c, (struct write){"stays", "late", "'room':1,'guest':'g299'", 0, 0});
-  begin(&c, read, condition);
-  assert_false(proposes(&c));
-  finish(&c);
-  assert_int_equal(c.status, 409);
+  static const struct write writes[] = {{"stays", "late", "'room':1,'guest':'g299'", 0, 0},
+                                        {"guests", "g298", "'age':-1", 0, 0}};
+  for (size_t i = 0; i < sizeof writes / sizeof *writes; i++) {
+    read_condition(&c, read, condition);
+    propose(&c, writes[i]);
+    begin(&c, read, condition);
+    assert_false(proposes(&c));
+    finish(&c);
+    assert_int_equal(c.status, 409);
+  }
   client_close(&c);
 }
 
