@@ -9,7 +9,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import * as coracle from './contention_tpcc_coracle.mjs';
 import * as postgres from './contention_tpcc_postgres.mjs';
-import { KEYS, UnknownItem, brokenConditions, inputs, population, range } from './contention_tpcc_workload.mjs';
+import { KEYS, brokenConditions, inputs, population, range } from './contention_tpcc_workload.mjs';
 import { settings } from './postgres_servers.mjs';
 
 /** @import { Input, Tables } from './contention_tpcc_workload.mjs' */
@@ -31,8 +31,11 @@ function serverTime() {
   return ticks * TICK_MS;
 }
 
-const counts = { runs: 0, requests: 0 };
-const clients = range(settings.clients).map(() => (settings.connection ? postgres : coracle).connect(settings, counts));
+/** The sums of all clients. @type {Record<string, number>} */
+const counts = { runs: 0, requests: 0, clientMs: 0 };
+// This process only loads and checks the data.
+const { connect } = settings.connection ? postgres : coracle;
+const store = connect({ ...settings, terminals: 1 }, { runs: 0, requests: 0 });
 const todo = inputs(settings, settings.warmUp + settings.transactions);
 const confirmed = { newOrder: 0, payment: 0, delivery: 0 };
 /** @type {string[]} */
@@ -55,56 +58,49 @@ function confirm(kind, result) {
   digest.update(JSON.stringify(result));
 }
 
-/** Returns a function like performHere(). Its counts include Python's processor time. */
-function startPython() {
-  const program = fileURLToPath(new URL('contention_tpcc_client.py', import.meta.url));
-  const python = spawn(settings.python, ['-B', program, JSON.stringify(settings)], { stdio: ['pipe', 'pipe', 'inherit'] });
-  const lines = createInterface({ input: python.stdout })[Symbol.asyncIterator]();
+/** Starts a client process with its share of the terminals. Returns a function that lets it perform transactions. */
+function startClient() {
+  const program = fileURLToPath(new URL(`contention_tpcc_client.${settings.python ? 'py' : 'mjs'}`, import.meta.url));
+  const [command, ...options] = settings.python ? [settings.python, '-B'] : [process.execPath];
+  /** @type {any} */
+  const child = spawn(command, [...options, program], { stdio: ['pipe', 'pipe', 'inherit', 'pipe'] });
+  child.stdin.end(JSON.stringify({ ...settings, terminals: settings.terminals / settings.clients }));
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   return async (/** @type {Input[]} */ some) => {
-    python.stdin.write(`${JSON.stringify(some)}\n`);
+    child.stdio[3].write(`${JSON.stringify(some)}\n`);
     const outcome = JSON.parse((await lines.next()).value);
     for (const [kind, result] of outcome.results) confirm(kind, result);
     errors.push(...outcome.errors);
-    Object.assign(counts, outcome.counts);
+    for (const name of Object.keys(counts)) counts[name] += outcome.counts[name];
   };
 }
 
-/** @param {Input[]} some @param {() => Promise<void>} [onTenth] which all terminals wait for */
-async function performHere(some, onTenth) {
-  let gate = Promise.resolve();
-  const queue = some.entries();
-  const runTerminal = async (/** @type {number} */ terminal) => {
-    for (const [position, input] of queue) {
-      if (onTenth && position > 0 && position % Math.ceil(some.length / 10) === 0) gate = gate.then(onTenth);
-      await gate;
-      try {
-        confirm(input.kind, await clients[terminal % clients.length][input.kind](input));
-      } catch (error) {
-        if (!(error instanceof UnknownItem)) errors.push(`${input.kind}: ${error}`);
-      }
-    }
-  };
-  await Promise.all(range(settings.terminals).map(runTerminal));
-}
+const clients = range(settings.clients).map(startClient);
 
-const perform = settings.python ? startPython() : performHere;
+/** Deals the inputs out to the clients. @param {Input[]} some */
+const perform = (some) =>
+  Promise.all(clients.map((client, k) => client(some.filter((_, i) => i % clients.length === k))));
+
 setInterval(() => {}, 60_000); // Waiting for a signal does not keep Node.js running.
-await clients[0].load(population(settings));
+await store.load(population(settings));
 await perform(todo.slice(0, settings.warmUp));
 
-Object.assign(counts, { runs: 0, requests: 0 });
-const began = { serverMs: serverTime(), client: process.cpuUsage(), time: performance.now() };
-await perform(todo.slice(settings.warmUp), settings.kill ? askForKill : undefined);
+Object.assign(counts, { runs: 0, requests: 0, clientMs: 0 });
+const began = { serverMs: serverTime(), time: performance.now() };
+const partLength = Math.ceil(settings.transactions / (settings.kill ? 10 : 1));
+for (let start = settings.warmUp; start < todo.length; start += partLength) {
+  if (start > settings.warmUp) await askForKill();
+  await perform(todo.slice(start, start + partLength));
+}
 const seconds = (performance.now() - began.time) / 1000;
-const { user, system } = process.cpuUsage(began.client);
-const totals = { clientMs: (user + system) / 1000, ...counts, serverMs: serverTime() - began.serverMs, seconds };
+const totals = { ...counts, serverMs: serverTime() - began.serverMs, seconds };
 
 await recovery;
 
 /** @type {Tables} */
 const tables = {};
 for (const table of Object.keys(KEYS)) {
-  tables[table] = await clients[0].rows(table);
+  tables[table] = await store.rows(table);
   if (settings.terminals > 1) continue;
   digest.update(tables[table].map((row) => JSON.stringify(row, Object.keys(row).sort())).sort().join());
 }

@@ -1,21 +1,21 @@
 """The part of contention.py that runs the five transactions of TPC-C, on Coracle and on PostgreSQL.
 
-There are no think times or screens, so these are no TPC-C results. Each row has new servers and new data. A client
-stands for a process of the application, but all clients share one Node.js, as PostgreSQL's connections do.
+There are no think times or screens, so these are no TPC-C results. Each row has new servers and new data. Each client
+is a process of its own.
 
-There are two warehouses, and a tenth of the items and customers. Each row first warms up with a third as many
-transactions as it measures. PostgreSQL uses typed tables, prepared statements and row locks. The parts of a row's
-name mean:
+There are two warehouses, and a tenth of the items and customers. Each client first warms up with a sixth as many
+transactions as the row measures. PostgreSQL uses typed tables, prepared statements and row locks. Each rate is
+compared with PostgreSQL's for as many callers and clients, at the same distance. The parts of a row's name mean:
 
 - `plain`: the transactions read whole documents.
 - `fields`: the transactions read warehouses, districts and customers with `onlyFields`.
 - `1`, `20`: the number of concurrent callers (TPC-C's terminals), each with one transaction at a time.
-- `apart`: the callers are spread over ten clients in one process, which share no turns; other rows use one client.
+- `apart`: the callers are spread over ten clients; other rows use one client.
 - `three`: the cluster has three nodes; other rows have one node.
-- `1ms`: a relay delays each request by about a millisecond. The rate is compared with that of `postgres-20-1ms`.
+- `1ms`: a relay delays each request by about a millisecond.
 - `python`: the callers use `AsyncCoracle`. PostgreSQL's callers still use Node.js.
 - `beside`: the client comes from `--beside SDK`, such as the folder `sdk` of another commit.
-- `faults`: three clients use three nodes. `--kill` kills the leader nine times, and `--old PROGRAM` runs an older
+- `faults`: four clients use three nodes. `--kill` kills the leader nine times, and `--old PROGRAM` runs an older
   release on one node.
 
 The benchmark fails if a transaction throws, if the data breaks one of TPC-C's twelve consistency conditions, or if
@@ -42,8 +42,6 @@ from postgres import running_postgres
 from process import die_with_parent
 
 QUICK_ELECTIONS = ["--election-timeout-ms", "1000"]
-REFERENCE = "postgres-20"
-DISTANT_REFERENCE = "postgres-20-1ms"
 SDK = str(Path(__file__).resolve().parents[2] / "sdk")
 
 Outcome = dict[str, Any]  # as contention_tpcc.mjs prints it
@@ -63,18 +61,21 @@ ROWS = {
     "postgres-1": Row("postgres", 1),
     "plain-1": Row("plain", 1),
     "fields-1": Row("fields", 1),
-    REFERENCE: Row("postgres", 20),
+    "postgres-20": Row("postgres", 20),
     "plain-20": Row("plain", 20),
-    "plain-20-apart": Row("plain", 20, clients=10),
     "fields-20": Row("fields", 20),
-    "fields-20-apart": Row("fields", 20, clients=10),
     "fields-20-three": Row("fields", 20, nodes=3),
-    DISTANT_REFERENCE: Row("postgres", 20, is_distant=True),
+    "plain-20-python": Row("plain", 20, python=sys.executable),
+    "postgres-20-apart": Row("postgres", 20, clients=10),
+    "plain-20-apart": Row("plain", 20, clients=10),
+    "fields-20-apart": Row("fields", 20, clients=10),
+    "fields-20-apart-three": Row("fields", 20, clients=10, nodes=3),
+    "plain-20-apart-python": Row("plain", 20, clients=10, python=sys.executable),
+    "postgres-20-1ms": Row("postgres", 20, is_distant=True),
     "plain-20-1ms": Row("plain", 20, is_distant=True),
     "fields-20-1ms": Row("fields", 20, is_distant=True),
-    "plain-20-python": Row("plain", 20, python=sys.executable),
 }
-FAULT_ROWS = {f"{style}-20-faults": Row(style, 20, clients=3, nodes=3) for style in ("plain", "fields")}
+FAULT_ROWS = {f"{style}-20-faults": Row(style, 20, clients=4, nodes=3) for style in ("plain", "fields")}
 
 
 @contextlib.contextmanager
@@ -109,8 +110,9 @@ def kill_leader(cluster: Cluster) -> None:
 
 def run_row(make_cluster: ClusterMaker, row: Row, options: argparse.Namespace) -> Outcome:
     settings = row._asdict() | {
-        "transactions": options.transactions, "warmUp": options.transactions // 3, "warehouses": options.warehouses,
-        "items": round(100_000 * options.scale), "customers": 30 * round(100 * options.scale), "kill": options.kill,
+        "transactions": options.transactions, "warmUp": row.clients * options.transactions // 6,
+        "warehouses": options.warehouses, "kill": options.kill,
+        "items": round(100_000 * options.scale), "customers": 30 * round(100 * options.scale),
     }
     with contextlib.ExitStack() as stack:
         if row.style == "postgres":
@@ -156,17 +158,18 @@ def measure_tpcc(make_cluster: ClusterMaker, options: argparse.Namespace) -> Non
     for name in in_turns(list(rows), options.rounds):
         outcomes[name].append(run_row(make_cluster, rows[name], options))
 
-    print(f"{'TPC-C, for one transaction':<28}  runs  requests  client ms  server ms  a second  of {REFERENCE}")
+    print(f"{'TPC-C, for one transaction':<32}attempts  requests  client ms  server ms  a second  of PostgreSQL")
+    outcomes_of_rows = {rows[name]: rounds for name, rounds in outcomes.items()}
     for name, rounds in outcomes.items():
         runs, requests, client, server, seconds = (
             median(each[quantity] for each in rounds) / options.transactions
             for quantity in ("runs", "requests", "clientMs", "serverMs", "seconds")
         )
-        reference = DISTANT_REFERENCE if rows[name].is_distant else REFERENCE
-        ratios = [theirs["seconds"] / ours["seconds"] for ours, theirs in zip(rounds, outcomes.get(reference, []))]
+        reference = outcomes_of_rows.get(rows[name]._replace(style="postgres", nodes=1, python="", sdk=SDK), [])
+        ratios = [theirs["seconds"] / ours["seconds"] for ours, theirs in zip(rounds, reference)]
         cells = [f"{requests:.2f}" if requests else "", f"{client:.2f}", "" if options.kill else f"{server:.2f}"]
         ratio = f"{median(ratios):.2f}" if ratios else ""
-        print(f"  {name:<26}{runs:6.2f}{cells[0]:>10}{cells[1]:>11}{cells[2]:>11}{1 / seconds:10,.0f}{ratio:>16}")
+        print(f"  {name:<30}{runs:8.2f}{cells[0]:>10}{cells[1]:>11}{cells[2]:>11}{1 / seconds:10,.0f}{ratio:>15}")
     digests = {each["digest"] for name, row in rows.items() if row.terminals == 1 for each in outcomes[name]}
     if len(digests) > 1:
         raise Failure("with one terminal, the results or the tables differ")

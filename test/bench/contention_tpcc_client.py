@@ -1,5 +1,5 @@
-"""The style "plain" of contention_tpcc_coracle.mjs, in Python with asyncio. contention_tpcc.mjs sends the settings as
-an argument, and then lines of inputs. For each line, this prints a line with the outcomes and the counts."""
+"""The style "plain" of contention_tpcc_coracle.mjs, in Python with asyncio. It is a client process, like
+contention_tpcc_client.mjs."""
 
 import asyncio
 import json
@@ -8,7 +8,8 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-SETTINGS = json.loads(sys.argv[1])
+SETTINGS = json.load(sys.stdin)
+INPUTS_DESCRIPTOR = 3
 sys.path.append(f"{SETTINGS['sdk']}/python")
 
 from coracle import AsyncCoracle, AsyncTransaction, CoracleError, gte, increment, is_in, lt  # noqa: E402
@@ -140,7 +141,7 @@ async def run_terminal(db: CountingCoracle, inputs: Iterator[Row], outcome: Row)
 
 async def main() -> None:
     async with CountingCoracle(SETTINGS["urls"]) as db:
-        for line in sys.stdin:
+        for line in open(INPUTS_DESCRIPTOR):
             outcome: Row = {"results": [], "errors": []}
             inputs, began = iter(json.loads(line)), time.process_time()
             db.runs = db.requests = 0
