@@ -1,6 +1,6 @@
 /* The workload "bookings": clients of the crowd read, and then send a transaction that checks what they have
- * read. They book rooms, transfer amounts, number tickets and remove guests. Other requests change the same
- * documents without checks, by every way of writing.
+ * read. They book rooms, transfer amounts, number tickets and remove guests, some with document locks. Other
+ * requests change the same documents without checks, by every way of writing.
  *
  * The log holds no checks. But each transaction writes a number of its own into a field "v", so a committed
  * document names its request, even if the response was lost.
@@ -83,6 +83,7 @@ struct booking_request {
   size_t first_check; /* its position among the operations; the other checks follow it */
   uint64_t index;     /* of the entry in which the transaction took effect; 0: none so far */
   bool is_refused;    /* the client was told that it has no effect */
+  uint64_t lock;      /* the response's number for the read's document locks; 0: it has asked for none */
   const char *method;
   struct bytes target, body; /* owned */
   uint64_t if_match;         /* a revision; 0: no condition */

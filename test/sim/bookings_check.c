@@ -123,6 +123,7 @@ static void describe_result(const struct lookup *l, const json_t *result, struct
 static void take_results(struct sim *s, struct booking_request *b, const json_t *response) {
   const uint64_t revision = (uint64_t)number_of(response, "revision");
   WORLD_CHECK(s->world, revision <= crowd_model(s)->applied);
+  b->lock = (uint64_t)json_integer_value(json_object_get(response, "lock"));
   for (size_t i = 0; i < b->checks_n; i++) {
     struct booking_check *check = &b->checks[i];
     const json_t *result = json_array_get(json_object_get(response, "results"), i);

@@ -383,6 +383,19 @@ static void draw_disturbance(struct sim *s, struct booking_request *b) {
 
 /* ---- Requests ---- */
 
+/* The times are short, so that locks expire and waits end. A commit may also stand in a pipeline behind a
+ * read that waits for its locks. */
+static void draw_locks(struct sim *s, struct booking_request *b) {
+  bytes_printf(&b->target, "?lock=new&lock_ms=%d", 1 + below(s, 50));
+  bytes_printf(&b->target, "&wait_ms=%d", 100 + below(s, 400));
+  bytes_printf(&b->body, "\"%s\":[", happens(s, 70) ? "exclusive" : "shared");
+  for (size_t i = 0; i < b->checks_n; i++) {
+    const struct lookup *l = &b->checks[i].lookup;
+    bytes_printf(&b->body, "%s\"%s/%c\"", i == 0 ? "" : ",", table_names[l->table], 'a' + l->row);
+  }
+  bytes_append_string(&b->body, "],");
+}
+
 void bookings_draw(struct sim *s, struct crowd_request *r) {
   static const enum booking_purpose purposes[] = {
       PURPOSE_BOOK,   PURPOSE_BOOK,   PURPOSE_BOOK,   PURPOSE_TRANSFER, PURPOSE_NUMBER,
@@ -398,9 +411,14 @@ void bookings_draw(struct sim *s, struct crowd_request *r) {
   b->purpose = purposes[below(s, sizeof purposes / sizeof *purposes)];
   b->is_reading = true;
   draw_checks(s, b);
-  bytes_append_string(&b->target, happens(s, 50) ? "/v1/reads" : "/v1/reads?consistency=stale");
+  bytes_append_string(&b->target, "/v1/reads");
+  bytes_append_string(&b->body, "{");
+  if (happens(s, 30))
+    draw_locks(s, b);
+  else if (happens(s, 50))
+    bytes_append_string(&b->target, "?consistency=stale");
   for (size_t i = 0; i < b->checks_n; i++) {
-    bytes_append_string(&b->body, i == 0 ? "{\"reads\":[{" : "},{");
+    bytes_append_string(&b->body, i == 0 ? "\"reads\":[{" : "},{");
     append_lookup(&b->body, &b->checks[i].lookup);
   }
   bytes_append_string(&b->body, "}]}");
@@ -412,6 +430,7 @@ void bookings_send(struct client *client, const struct crowd_request *r, bool al
   if (b->is_ndjson) bytes_append_string(&headers, "Content-Type: application/x-ndjson\r\n");
   if (b->if_match != 0) bytes_printf(&headers, "If-Match: \"%" PRIu64 "\"\r\n", b->if_match);
   if (r->has_key) bytes_printf(&headers, "Idempotency-Key: \"booking-%" PRIu64 "\"\r\n", b->value);
+  if (b->lock != 0) bytes_printf(&headers, "Prefer: unlock=%" PRIu64 "\r\n", b->lock);
   if (allows_any_order) bytes_append_string(&headers, "Prefer: order=any\r\n");
   world_trace(client->world, client->node, "is sent %s %s, v %" PRIu64, b->method, bytes_text(&b->target),
               b->value);

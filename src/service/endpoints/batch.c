@@ -1,8 +1,8 @@
 /* POST /v1/reads evaluates several reads on one view of the store.
  *
- * The request waits like any other read. All reads are then parsed, and their rights checked, before the view
- * is taken. The response begins only when all results are there, so a read that exceeds a limit can still
- * reject the whole request. */
+ * The request waits like any other read, and then for its locks (reads/locked_reads.h). All reads are then
+ * parsed, and their rights checked, before the view is taken. The response begins only when all results are
+ * there, so a read that exceeds a limit can still reject the whole request. */
 #include <stdlib.h>
 
 #include "api/content.h"
@@ -14,6 +14,7 @@
 #include "reads/binding.h"
 #include "reads/expansion.h"
 #include "reads/explain.h"
+#include "reads/locked_reads.h"
 #include "reads/overlaid_read.h"
 #include "reads/related.h"
 #include "reads/search_wait.h"
@@ -34,6 +35,7 @@ struct kept_body {
   struct bytes text;
   bool has_since; /* the request has Prefer: written-since=REVISION */
   uint64_t since;
+  struct read_locks locks; /* they outlast a job that is postponed */
 };
 
 static void kept_body_release(struct attachment *attachment) {
@@ -54,14 +56,22 @@ bool reads_keep_body(struct exchange *x) {
   body->attachment.bytes = body->text.capacity;
   attachment_add(x->call, &body->attachment, &kept_body_type);
   x->call->units += body->text.n / COPIED_PER_UNIT;
-  return true;
+  return read_locks_init(&body->locks, x);
 }
 
 /* ---- The job ---- */
 
 struct batch {
   struct job job;
-  enum { BATCH_CHECKS, BATCH_OPENS, BATCH_PARSES, BATCH_EVALUATES, BATCH_ENDS, BATCH_SENDS } stage;
+  enum {
+    BATCH_CHECKS,
+    BATCH_OPENS,
+    BATCH_LOCKS,
+    BATCH_PARSES,
+    BATCH_EVALUATES,
+    BATCH_ENDS,
+    BATCH_SENDS
+  } stage;
   struct slice body;            /* without a byte order mark; the kept_body owns it */
   size_t mark_bytes;            /* the length of that mark */
   struct json_checker *checker; /* owned; NULL once the body has passed */
@@ -78,7 +88,7 @@ struct batch {
   struct named_read *reads;       /* owned; has room for reads_max */
   struct read_result **results;   /* owned; those that are begun and not yet written are owned too */
   struct overlaid_read *overlaid; /* in place of the current result, if its read has an overlay; owned */
-  const struct kept_body *kept;   /* not owned */
+  struct kept_body *kept;         /* not owned */
   struct written_hashes *written; /* owned; NULL unless the request asks for them */
 };
 
@@ -108,24 +118,37 @@ static bool check_syntax(struct exchange *x, struct batch *b, size_t *budget) {
   return false;
 }
 
+/* Only a request with the parameter `lock` may name locks, or have no read. */
 static bool open_reads(struct exchange *x, struct batch *b, size_t *budget) {
-  enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "reads" - 1) }; /* with every letter escaped */
+  enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "exclusive" - 1) }; /* with every letter escaped */
   const struct slice object = json_trim(b->body);
-  struct slice name, reads;
+  const bool locks = read_locks_are_wanted(&b->kept->locks);
+  struct slice name, value, reads = {0}, exclusive = {0}, shared = {0};
   budget_spend(budget, object.n);
-  if (json_type(object) == JSON_OBJECT) {
-    struct json_cursor cursor = json_open(object);
-    if (json_next_member(&cursor, &name, &reads) && cursor.rest.n == 0 && name.n <= NAME_BYTES_MAX &&
-        json_strings_equal(name, slice_of("\"reads\"")) && json_type(reads) == JSON_ARRAY)
-      b->unparsed = json_open(reads);
+  bool is_valid = json_type(object) == JSON_OBJECT;
+  struct json_cursor cursor = is_valid ? json_open(object) : (struct json_cursor){0};
+  while (is_valid && json_next_member(&cursor, &name, &value)) {
+    const bool is_short = name.n <= NAME_BYTES_MAX;
+    if (is_short && json_strings_equal(name, slice_of("\"reads\"")))
+      reads = value;
+    else if (is_short && locks && json_strings_equal(name, slice_of("\"exclusive\"")))
+      exclusive = value;
+    else if (is_short && locks && json_strings_equal(name, slice_of("\"shared\"")))
+      shared = value;
+    else
+      is_valid = false;
   }
-  b->stage = BATCH_PARSES;
-  return b->unparsed.rest.n > 0 ||
-         reject_request(
-             x, PROBLEM_INVALID_READ,
-             "The body must be an object with only the field reads, an array of 1 to %d reads, such as "
-             "{\"reads\":[{\"path\":\"items/1\"}]}. Options such as consistency go into the URL.",
-             READS_MAX);
+  is_valid = is_valid && reads.at != NULL && json_type(reads) == JSON_ARRAY;
+  if (is_valid) b->unparsed = json_open(reads);
+  if (!is_valid || (b->unparsed.rest.n == 0 && !locks))
+    return reject_request(
+        x, PROBLEM_INVALID_READ,
+        "The body must be an object with only the field reads, an array of 1 to %d reads, such as "
+        "{\"reads\":[{\"path\":\"items/1\"}]}. Options such as consistency go into the URL. With "
+        "?lock=new, it may also have the fields exclusive and shared.",
+        READS_MAX);
+  b->stage = locks ? BATCH_LOCKS : BATCH_PARSES;
+  return !locks || read_locks_ask(&b->kept->locks, x, exclusive, shared);
 }
 
 static void append_tables(const struct exchange *x, const struct batch *b, struct bytes *out) {
@@ -178,8 +201,9 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
   bytes_reserve(&r->text, SHORT_TEXT_BYTES);
   bytes_append_string(&r->text, "{");
   field_u64(&r->text, "revision", replica_applied(x->replica));
+  read_locks_write(&b->kept->locks, &r->text);
   append_tables(x, b, &r->text);
-  field_open_nested(&r->text, "results", "[");
+  field_open_nested(&r->text, "results", b->reads_n > 0 ? "[" : "[]");
   struct response head = x->response;
   head.out = &b->head;
   head.stale = b->is_stale;
@@ -193,7 +217,7 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
     if (r->has_failed) return reject_read(x, i, &r->error);
   }
   budget_spend(budget, NODE_TURN_UNITS - left);
-  b->stage = BATCH_EVALUATES;
+  b->stage = b->reads_n > 0 ? BATCH_EVALUATES : BATCH_ENDS;
   return true;
 }
 
@@ -293,8 +317,13 @@ static enum api_action batch_step(struct exchange *x, struct job *job, size_t *b
     return read_run_again(x);
   }
   b->awaits_search = false;
-  while (b->stage != BATCH_SENDS && *budget > 0 && !b->awaits_search)
+  while (b->stage != BATCH_SENDS && *budget > 0 && !b->awaits_search) {
+    if (b->stage == BATCH_LOCKS) {
+      if (read_locks_must_wait(&b->kept->locks, x)) return API_SLEEPING;
+      b->stage = BATCH_PARSES;
+    }
     if (!stages[b->stage](x, b, budget)) return API_RESPONDED;
+  }
   job->bytes = sizeof *b + b->reads_max * sizeof *b->reads + b->reads_bytes + reading_memory_bytes(r);
   for (size_t i = b->done_n; i < b->reads_n; i++)
     if (b->results[i] != NULL) job->bytes += read_result_memory_bytes(b->results[i]);
@@ -304,12 +333,14 @@ static enum api_action batch_step(struct exchange *x, struct job *job, size_t *b
   if (b->awaits_search) return search_pause(x, job);
   if (b->stage != BATCH_SENDS) return API_WORKING;
   reading_free_view(r, x->replica);
+  read_locks_keep(x);
   bytes_append_slice(x->response.out, slice_of_bytes(&b->head));
   return reading_send(r, x, budget);
 }
 
 static void batch_release(struct job *job) {
   struct batch *b = CONTAINER_OF(job, struct batch, job);
+  read_locks_end_wait(&b->kept->locks);
   overlaid_read_free(b->overlaid);
   for (size_t i = 0; i < b->reads_n; i++) read_result_free(b->results[i]);
   reading_close(&b->reading, job->replica);
@@ -325,7 +356,7 @@ static void batch_release(struct job *job) {
 enum api_action reads_post(struct exchange *x) {
   static const struct job_type type = {
       .step = batch_step, .result = search_end_pause, .release = batch_release};
-  const struct kept_body *kept =
+  struct kept_body *kept =
       CONTAINER_OF(attachment_find(x->call, &kept_body_type), struct kept_body, attachment);
   struct batch *b = memory_zalloc(sizeof *b);
   b->job.bytes = sizeof *b;

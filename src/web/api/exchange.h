@@ -82,6 +82,7 @@ struct api {
   struct date_cache date;
   uint64_t leader_seen_ms;                  /* the last time a leader was known; initially the start time */
   struct watchers *watchers;                /* the requests that wait for documents to change; owned */
+  struct lock_table *locks;                 /* the document locks of transactions; owned */
   struct list in_flight[IN_FLIGHT_BUCKETS]; /* running requests, hashed by their idempotency key */
   struct list woken;                        /* jobs that job_wake() has woken, oldest first */
   struct list loans;                        /* the views of requests (store/loans.h) */

@@ -7,6 +7,7 @@
 #include "api/access.h"
 #include "api/call.h"
 #include "api/leader.h"
+#include "api/lock_table.h"
 #include "api/proposals.h"
 #include "api/reads.h"
 #include "watch/watchers.h"
@@ -244,16 +245,17 @@ bool api_has_background_work(const struct api *api) {
 }
 
 bool api_has_woken_jobs(const struct api *api) {
-  return !list_is_empty(&api->woken);
+  return !list_is_empty(&api->woken) || lock_table_has_woken(api->locks);
 }
 
 bool api_watchers_are_due(const struct api *api, const struct replica *replica, uint64_t now_ms) {
-  return watchers_need_poll(api->watchers, replica, now_ms);
+  return watchers_need_poll(api->watchers, replica, now_ms) || lock_table_wakeup_ms(api->locks) <= now_ms;
 }
 
 void api_poll_watchers(struct api *api, const struct api_view *view, const struct replica *replica) {
   api_refresh_grants(api, replica);
   watchers_poll(api->watchers, replica, store_has_finished_loading(view), view->now_ms);
+  lock_table_poll(api->locks, view->now_ms);
 }
 
 void *api_next_woken_job(struct api *api) {
@@ -263,9 +265,9 @@ void *api_next_woken_job(struct api *api) {
     return CONTAINER_OF(first, struct job, woken)->waiter;
   }
   const struct watcher *watcher = watchers_next_woken(api->watchers);
-  return watcher != NULL ? watcher->owner : NULL;
+  return watcher != NULL ? watcher->owner : lock_table_next_woken(api->locks);
 }
 
 uint64_t api_next_watcher_poll_ms(const struct api *api) {
-  return watchers_wakeup_ms(api->watchers);
+  return smaller_of(watchers_wakeup_ms(api->watchers), lock_table_wakeup_ms(api->locks));
 }

@@ -253,3 +253,13 @@ enum api_action read_resume_after_wait(struct exchange *x, enum replica_verdict 
   x->request = NULL;
   return action;
 }
+
+/* ---- Document locks ---- */
+
+uint64_t call_release_locks_at_end(const struct exchange *x, uint64_t ticket) {
+  const char *token = x->call->grant->name;
+  const uint64_t owner[] = {api_keyed_hash(x->api, token, strlen(token)), ticket};
+  x->call->unlocks = x->api->locks;
+  x->call->lock_owner = api_keyed_hash(x->api, owner, sizeof owner);
+  return x->call->lock_owner;
+}

@@ -18,6 +18,10 @@ enum api_action read_run_again(struct exchange *);
 /* Runs a read's endpoint again after the next entry. Call this while store_hides_indexes() is true. */
 enum api_action read_await_indexes(struct exchange *);
 
+/* Makes the end of the call release the document locks with this ticket, and returns the name of their owner.
+ * Each token has its own owners, so it cannot release the locks of another. */
+uint64_t call_release_locks_at_end(const struct exchange *, uint64_t ticket);
+
 uint64_t known_commit_index(const struct api_view *);
 enum api_action respond_read_failed(const struct exchange *, enum replica_verdict);
 /* Rejects a read because the store is still being loaded: after a join or a restart, or from a snapshot. */

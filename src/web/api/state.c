@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "api/activity.h"
+#include "api/lock_table.h"
 #include "api/origin.h"
 #include "base/memory.h"
 #include "watch/watchers.h"
@@ -36,6 +37,7 @@ struct api *api_new(const struct api_options *options) {
                      sizeof options->token);
   api->activity = activity_new(api_keyed_hash(api, "shapes", 6), options->logs_requests);
   api->watchers = watchers_new(api->secret);
+  api->locks = lock_table_new();
   for (size_t i = 0; i < IN_FLIGHT_BUCKETS; i++) list_init(&api->in_flight[i]);
   list_init(&api->woken);
   list_init(&api->loans);
@@ -99,6 +101,7 @@ void api_free(struct api *api) {
   bytes_close(&api->origins.text);
   activity_free(api->activity);
   watchers_free(api->watchers);
+  lock_table_free(api->locks);
   free(api->name);
   free(api);
 }
@@ -117,6 +120,8 @@ uint64_t api_keyed_hash(const struct api *api, const void *data, size_t n) {
 
 void api_poll_leader(struct api *api, const struct api_view *view) {
   if (view->leader != NULL || api->leader_seen_ms == 0) api->leader_seen_ms = view->now_ms;
+  /* The commits that would release the locks go to the next leader. */
+  if (view->role != CORACLE_RAFT_LEADER) lock_table_clear(api->locks);
 }
 
 struct exchange exchange_new(struct api *api, const struct api_view *view, struct replica *replica,

@@ -7,7 +7,7 @@ import pytest
 from client import wait_until
 from documents import Writer, documents, wait_same
 from last_release import FORWARD, NEW_PROTOCOL, OLD_BINARY, OLD_PROTOCOL, WITH_NEW_PROTOCOL, compare_states
-from last_release import of_old_nodes, restart_as, start_old_cluster, wait_protocol
+from last_release import finish_upgrade, of_old_nodes, restart_as, start_old_cluster, wait_protocol
 from members.test_standby import add_standby, wait_copied
 from old_data.make import use_every_feature, use_protocol_17, write_until_snapshot
 from process import BINARY
@@ -55,6 +55,29 @@ def test_each_release_installs_the_snapshot_of_the_other(make_cluster, leading, 
     check_searches(standby, parts)
     compare_states(leader)
     wait_same(cluster.nodes)
+
+
+@WITH_NEW_PROTOCOL
+def test_no_node_pretends_to_have_document_locks_before_the_upgrade_is_finished(make_cluster):
+    """Goal: an old node refuses a read with locks, and a new one says that it has none, whichever leads."""
+    cluster = make_cluster(3, FORWARD)
+    start_old_cluster(cluster)
+    old, *new = cluster.nodes
+    for node in new:
+        restart_as(cluster, node, BINARY)
+    request = "POST", "/v1/reads?lock=new", '{"exclusive": ["items/old"], "reads": [{"path": "items/old"}]}'
+    for leader in (old, new[0]):
+        cluster.make_leader(leader)
+        cluster.wait_formed()
+        assert old.request(*request).code == "invalid_parameter"
+        for node in new:
+            read = node.request(*request).json()
+            assert (read["locked"], read["results"][0]["status"]) == (False, 200)
+            assert node.put("old", "{}", headers={"Prefer": f"unlock={read['lock']}"}).status == 200
+
+    restart_as(cluster, old, BINARY)
+    finish_upgrade(old)
+    wait_until("locks are granted", lambda: new[1].request(*request).json()["locked"])
 
 
 @WITH_NEW_PROTOCOL

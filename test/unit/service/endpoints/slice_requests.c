@@ -140,6 +140,9 @@ static const struct slice_request lists[] = {
      "{\"reads\":[{\"path\":\"items/3\"},{\"path\":\"items\",\"where\":\"address.city:in=c1,c2\"},"
      "{\"path\":\"items\",\"where\":\"state:eq=open\",\"fields\":\"n\",\"overlay\":["
      "{\"path\":\"items/3\",\"document\":{\"body\":\"$JSON\",\"state\":\"open\"}}]}]}"},
+    {200, "POST", "/v1/reads?lock=7&lock_ms=1", JSON,
+     "{\"exclusive\":[\"items/3\"],\"shared\":[\"items\"],"
+     "\"reads\":[{\"path\":\"items/3\"},{\"path\":\"items\",\"q\":\"note2\",\"limit\":3}]}"},
     {400, "POST", "/v1/reads", JSON,
      "{\"reads\":[{\"path\":\"items\",\"q\":\"note2\"},{\"path\":\"items\",\"group\":\"body\"}]}"},
     GET(200, ITEMS "/3?" READ),
