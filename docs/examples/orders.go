@@ -1,4 +1,5 @@
-// Stores a hundred orders, with Go's standard library alone. Kill any node meanwhile: each order is stored once.
+// Stores a hundred numbered orders, with Go's standard library alone. Kill any node meanwhile: each order is stored
+// once. Run several copies at once: they lock the counter, so they do not conflict.
 //
 //	go run orders.go http://HOST:PORT...
 //
@@ -10,6 +11,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -24,6 +26,10 @@ const (
 	retryPause  = 100 * time.Millisecond
 )
 
+var errConflict = errors.New("another write has come first")
+
+type Object = map[string]any
+
 type Order struct {
 	ID      any        `json:"id,omitempty"` // a string, or a json.Number in a table with serial ids
 	Number  int        `json:"number"`
@@ -37,8 +43,8 @@ type Cluster struct {
 	current int // the node that has answered last
 }
 
-// Write sends the document until it gets a final response, and decodes that into result.
-func (c *Cluster) Write(method, path string, document, result any) error {
+// Post sends the document until it gets a final response, and decodes that into result.
+func (c *Cluster) Post(path, prefer string, document, result any) error {
 	body, err := json.Marshal(document)
 	if err != nil {
 		return err
@@ -52,7 +58,7 @@ func (c *Cluster) Write(method, path string, document, result any) error {
 
 	// Rule 2: repeat at the next node after no response, 502 to 504, or any Retry-After.
 	for deadline := time.Now().Add(retryTime); ; time.Sleep(retryPause) {
-		response, text, err := c.attempt(method, path, hex.EncodeToString(key), body)
+		response, text, err := c.attempt(path, prefer, hex.EncodeToString(key), body)
 		if err == nil {
 			status := response.StatusCode
 			if (status < 502 || status > 504) && response.Header.Get("Retry-After") == "" {
@@ -67,13 +73,16 @@ func (c *Cluster) Write(method, path string, document, result any) error {
 	}
 }
 
-func (c *Cluster) attempt(method, path, key string, body []byte) (*http.Response, []byte, error) {
-	request, err := http.NewRequest(method, c.nodes[c.current]+path, bytes.NewReader(body))
+func (c *Cluster) attempt(path, prefer, key string, body []byte) (*http.Response, []byte, error) {
+	request, err := http.NewRequest("POST", c.nodes[c.current]+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, nil, err
 	}
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("Idempotency-Key", key)
+	if prefer != "" {
+		request.Header.Set("Prefer", prefer)
+	}
 	if c.token != "" {
 		request.Header.Set("Authorization", "Bearer "+c.token)
 	}
@@ -88,15 +97,51 @@ func (c *Cluster) attempt(method, path, key string, body []byte) (*http.Response
 }
 
 func decode(response *http.Response, text []byte, result any) error {
+	var refusal struct{ Problem struct{ Code string } }
+	if response.StatusCode == 409 && json.Unmarshal(text, &refusal) == nil && refusal.Problem.Code == "precondition_failed" {
+		return errConflict
+	}
 	if response.StatusCode >= 300 {
 		return fmt.Errorf("%s: %s", response.Status, text)
 	}
 	if len(text) == 0 {
-		return nil // a delete, or a replay whose document is gone
+		return nil // a replay whose documents are gone
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber() // otherwise `any` gets a float64, which rounds large ids
 	return decoder.Decode(result)
+}
+
+// AddOrder stores an order with the counter's next number. It returns errConflict if the counter has changed meanwhile.
+func (c *Cluster) AddOrder() (Order, error) {
+	// Lock the counter, and read it. Other copies of this program wait here until the commit, for a second at most.
+	var read struct {
+		Lock    uint64
+		Results []struct {
+			Etag     string
+			Document struct{ Next int }
+		}
+	}
+	reads := Object{"exclusive": []string{"counters/orders"}, "reads": []Object{{"path": "counters/orders"}}}
+	if err := c.Post("/v1/reads?lock=new", "", reads, &read); err != nil {
+		return Order{}, err
+	}
+
+	// The lock only saves work, so the commit still needs its condition.
+	counter, order := read.Results[0], Order{Number: read.Results[0].Document.Next}
+	count := Object{"method": "put", "path": "counters/orders", "body": Object{"next": order.Number + 1}}
+	if counter.Etag == "" {
+		count["if_none_match"] = "*"
+	} else {
+		count["if_match"] = counter.Etag
+	}
+	operations := []Object{{"method": "post", "path": "orders", "body": order}, count}
+	var written struct{ Results []struct{ Body Order } }
+	err := c.Post("/v1/transactions", fmt.Sprint("unlock=", read.Lock), Object{"operations": operations}, &written)
+	if err != nil || len(written.Results) == 0 {
+		return order, err
+	}
+	return written.Results[0].Body, nil
 }
 
 func main() {
@@ -108,11 +153,16 @@ func main() {
 		token:  os.Getenv("CORACLE_TOKEN"),
 		client: http.Client{Timeout: attemptTime},
 	}
-	for number := 0; number < 100; number++ {
-		var stored Order
-		if err := cluster.Write("POST", "/v1/collections/orders", Order{Number: number}, &stored); err != nil {
+	for stored := 0; stored < 100; {
+		order, err := cluster.AddOrder()
+		if errors.Is(err, errConflict) {
+			log.Print(err, "; trying again")
+			continue
+		}
+		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Println("order", stored.Number, "has the id", stored.ID)
+		fmt.Println("order", order.Number, "has the id", order.ID)
+		stored++
 	}
 }

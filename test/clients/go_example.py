@@ -1,4 +1,5 @@
-"""docs/examples/orders.go keeps its promise: each order is stored once, and the program learns each id."""
+"""docs/examples/orders.go keeps its promises: each order is stored once, the program learns each id, and copies that
+run at once do not conflict."""
 
 import http.server
 import json
@@ -29,14 +30,15 @@ def cluster(tmp_path):
 
 
 def serve_lossy_proxy(leader, follower):
-    """Passes writes on to the follower. It drops some first responses, and kills the leader after one write."""
+    """Passes requests on to the follower. It drops some first responses, and kills the leader after one write."""
     seen = set()
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_POST(self):
             body = self.rfile.read(int(self.headers["Content-Length"]))
-            answer = follower.request("POST", self.path, body, {"Idempotency-Key": self.headers["Idempotency-Key"]})
-            number = json.loads(body)["number"]
+            headers = {name: self.headers[name] for name in ("Idempotency-Key", "Prefer") if name in self.headers}
+            answer = follower.request("POST", self.path, body, headers)
+            number = json.loads(body)["operations"][0]["body"]["number"] if self.path == "/v1/transactions" else None
             is_first = number not in seen
             seen.add(number)
             if is_first and number == KILLS_AT:
@@ -53,11 +55,26 @@ def serve_lossy_proxy(leader, follower):
     return proxy
 
 
-def test_orders_survive_lost_responses_and_the_leader(cluster, tmp_path):
-    environment = os.environ | {"GOCACHE": str(tmp_path / "go"), "GOPROXY": "off", "CGO_ENABLED": "0"}
-    program = tmp_path / "orders"
-    subprocess.run(["go", "build", "-o", program, ROOT / "docs/examples/orders.go"], env=environment, check=True)
+@pytest.fixture(scope="module")
+def program(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("go")
+    environment = os.environ | {"GOCACHE": str(folder / "cache"), "GOPROXY": "off", "CGO_ENABLED": "0"}
+    source = ROOT / "docs/examples/orders.go"
+    subprocess.run(["go", "build", "-o", folder / "orders", source], env=environment, check=True)
+    return folder / "orders"
 
+
+def test_copies_at_all_nodes_do_not_conflict(cluster, program):
+    """Without the lock, most attempts would conflict. A few may, where a busy machine lets a lock expire."""
+    leader, _ = cluster.wait_formed()
+    pipes = {"stdout": subprocess.DEVNULL, "stderr": subprocess.PIPE, "text": True, "preexec_fn": die_with_parent}
+    copies = [subprocess.Popen([program, node.url], **pipes) for node in 2 * cluster.nodes]
+    conflicts = "".join(copy.communicate()[1] for copy in copies).splitlines()
+    assert [copy.returncode for copy in copies] == 6 * [0] and len(conflicts) < 30, conflicts
+    assert [order["number"] for order in leader.get(ORDERS + "?limit=1000&sort=number").json()] == list(range(600))
+
+
+def test_orders_survive_lost_responses_and_the_leader(cluster, program):
     # Go prints a float64 of this size with an exponent.
     leader, (follower, _) = cluster.wait_formed()
     table = {"properties": {"id": {"type": "integer", "x-serial": True}, "number": {"type": "integer"}}}
