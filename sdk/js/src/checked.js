@@ -1,5 +1,6 @@
 // Writes through a model that need the stored document. They read it first, and write only if it is unchanged.
 
+import { DocumentLocks } from './document_locks.js';
 import { unknownOutcome } from './doubt.js';
 import { copyAsJson, segment } from './encode.js';
 import { hasCode, revisionOf } from './errors.js';
@@ -9,7 +10,6 @@ import { checkPatched, withUnknownInArrays } from './model_patch.js';
 import { isOn } from './options.js';
 import { applyPatch } from './patch.js';
 import { runTransaction } from './transaction.js';
-import { Turn } from './turns.js';
 import { withUnknownFields } from './unknown.js';
 import { queryWithWhere } from './where.js';
 
@@ -18,8 +18,10 @@ import { queryWithWhere } from './where.js';
 /** @import { Collection } from './collection.js' */
 /** @import { Transaction } from './transaction.js' */
 
-/** `batchId` is the change id of the addAll() that the write belongs to.
- *  @typedef {api.PatchOptions & api.Where<any> & api.Timestamps & api.Abortable & {batchId?: string}} WriteOptions */
+/** `batchId` is the change id of the addAll() that the write belongs to. `unlock` is the preference that releases
+ *  the lock of its document.
+ *  @typedef {api.PatchOptions & api.Where<any> & api.Timestamps & api.Abortable &
+ *            {batchId?: string, unlock?: string}} WriteOptions */
 
 /** Calls `write` with the stored document and the conditions that it is unchanged, until they hold.
  *  @template R @param {Coracle} db @param {Collection} collection @param {api.Id} id @param {WriteOptions} options
@@ -29,10 +31,10 @@ async function writeIfUnchanged(db, collection, id, options, write, writeUncheck
   const { ifRevision, ifMissing, where, signal } = options;
   const key = `${segment(collection.name)}/${segment(id)}`;
   const path = `${collection.path}/${segment(id)}${queryWithWhere(where)}`;
-  const turn = new Turn(db, signal, write);
+  const locks = new DocumentLocks(db, signal);
   try {
-    await turn.beforeReads(new Map([[key, { path: key }]]));
     for (;;) {
+      await locks.beforeUpdate(key);
       const reply = await db.request('GET', path, { signal }).catch((error) => {
         // Only a write without `where` may create the document.
         if (where || !hasCode(error, 'document_not_found')) throw error;
@@ -40,22 +42,20 @@ async function writeIfUnchanged(db, collection, id, options, write, writeUncheck
       const revision = reply ? revisionOf(reply) : undefined;
       // A revision never returns, so the node gives this write its usual error.
       if (ifRevision !== undefined && Number(ifRevision) < (revision ?? Infinity)) return await writeUnchecked(options);
-      if (await turn.giveWay([key])) continue;
 
       // With a condition of the program, a conflict is the result.
       const hasCondition = ifRevision !== undefined || isOn(ifMissing);
       const unchanged = reply ? { ifRevision: revision } : { ifMissing: true };
       try {
-        const result = await write(reply?.body, hasCondition ? options : { ...options, ...unchanged });
-        turn.succeed();
-        return result;
+        const unlock = locks.unlockPreference();
+        return await write(reply?.body, hasCondition ? { ...options, unlock } : { ...options, ...unchanged, unlock });
       } catch (error) {
         const isOutdated = hasCode(error, 'precondition_failed') || (reply && hasCode(error, 'document_not_found'));
-        if (hasCondition || !isOutdated || !(await turn.afterConflict(key))) throw error;
+        if (hasCondition || !isOutdated || !(await locks.afterConflict(key))) throw error;
       }
     }
   } finally {
-    turn.leave();
+    locks.leave();
   }
 }
 

@@ -57,7 +57,7 @@ export class Claim {
     );
   }
 
-  /** Sends the commit of a transaction that has no other write, and so needs no snapshot and no turn. */
+  /** Sends the commit of a transaction that has no other write, and so needs no snapshot and no locks. */
   async #delete() {
     const path = `${segment(this.#jobs.name)}/${segment(this.job.id)}`;
     const operation = { method: 'delete', path, if_match: `"${this.#revision}"` };

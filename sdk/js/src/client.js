@@ -21,7 +21,7 @@ import { runTransaction } from './transaction.js';
 // Cluster checks the values of these options.
 const TIMES = { retrySeconds: ANY, attemptSeconds: ANY };
 const CLIENT = localOptionsOf('new Coracle()', { token: ANY, ca: ANY, ...TIMES, transport: ANY, combineWrites: FLAG });
-const OWN_OPTIONS = ['lane', 'encoded', 'raw', 'shape', 'callerRepeats', 'mayBeHidden', 'onLeave', 'onPipelined'];
+const OWN_OPTIONS = ['lane', 'encoded', 'raw', 'shape', 'callerRepeats', 'mayBeHidden', 'onLeave'];
 const REQUEST = {
   ...optionsOf('request()', {
     ...{ body: ANY, headers: ANY, retry: ANY, ...TIMES },

@@ -67,6 +67,12 @@ function extendRetries(limits) {
   limits.onLeave?.();
 }
 
+/** @param {Lane} lane @param {Transport} transport */
+function callsMaxOf(lane, transport) {
+  if (lane === 'lock') return transport.lockCallsMax;
+  return isQuickLane(lane) ? transport.quickCallsMax : SLOW_CALLS_MAX;
+}
+
 /** @param {any} error */
 const isFollowedRedirect = (error) => error.status < 400 && !error.isUntrusted;
 
@@ -76,7 +82,7 @@ export class Cluster {
   #sockets;
   #attempts = new Attempts();
   /** @type {Partial<Record<Lane, Places>>} */
-  #places = { read: new Places(), write: new Places(), slow: new Places() };
+  #places = { read: new Places(), write: new Places(), lock: new Places(), slow: new Places() };
   /** Only for the shapes of slow calls that are under way. @type {Map<string, Places>} */
   #placesOfShapes = new Map();
   /** The ids of the clusters that recoveries have replaced. Their nodes refuse a request that names them. */
@@ -136,9 +142,7 @@ export class Cluster {
   async #sendWithRetries(request, limits, isRaw, arrived = now()) {
     const transport = this.#transport;
     const places = this.#places[request.lane];
-    if (places && !places.take(isQuickLane(request.lane) ? transport.quickCallsMax : SLOW_CALLS_MAX)) {
-      await places.wait(limits.signal);
-    }
+    if (places && !places.take(callsMaxOf(request.lane, transport))) await places.wait(limits.signal);
     const began = now();
     try {
       if (places?.outage) this.#failAfterOutage(places.outage, arrived, request, limits);

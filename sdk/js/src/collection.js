@@ -4,6 +4,7 @@ import { batchPreference } from './batches.js';
 import { followChanges } from './changes.js';
 import { patchChecked, putChecked } from './checked.js';
 import { paginate } from './cursor.js';
+import { DocumentLocks } from './document_locks.js';
 import { hasDottedName, rejectPathsInDocument } from './dotted.js';
 import { conditionHeaders, copyAsJson, documentOf, newDocumentOf, query, segment, writeParameters } from './encode.js';
 import { hasCode, revisionOf, warnOnce } from './errors.js';
@@ -24,10 +25,10 @@ import { READ_CALLS, allPages, countQuery, eachDocument, groupsQuery, listQuery 
 import { explainRead, readTogether } from './reads.js';
 import { declareReference, deleteReference, readReferences } from './references.js';
 import { documentOfReplay } from './replayed.js';
+import { preferring } from './request.js';
 import { declareSchema, deleteSchema, readSchema } from './schema.js';
 import { declareSearch, deleteSearch, readSearch } from './search.js';
 import { getsFittingId, reserveFittingId } from './serial.js';
-import { Turn } from './turns.js';
 import { hasHiddenParts, withUnknownFields } from './unknown.js';
 import { upsertAlone } from './upsert.js';
 import { queryWithWhere } from './where.js';
@@ -169,10 +170,10 @@ export class Collection {
     const { expiresIn = 'keep', renew, timestamps, signal, where } = checkOptions(CALLS.update, options);
     check('The second argument of update()', FUNCTION, change);
     const writing = { expiresIn, renew: expiresIn === 'keep' ? undefined : renew, timestamps, signal, where };
-    const [key, turn] = [`${segment(this.name)}/${segment(id)}`, new Turn(this.#db, signal, change)];
+    const [key, locks] = [`${segment(this.name)}/${segment(id)}`, new DocumentLocks(this.#db, signal)];
     try {
-      await turn.beforeReads(new Map([[key, { path: key }]]));
       for (;;) {
+        await locks.beforeUpdate(key);
         const reply = await this.#read(id, { signal, where });
         // The function may change its argument.
         const original = hasHiddenParts(modelOf(this), reply.body) && copyAsJson(reply.body);
@@ -181,17 +182,15 @@ export class Collection {
         const filled = documentOf(fillForPut(this, id, changed));
         if (!original) checkWithCreationTime(modelOf(this), reply.body, filled);
         const document = original ? withUnknownFields(modelOf(this), original, filled, true) : filled;
-        if (await turn.giveWay([key])) continue;
         try {
-          const stored = await this.#put(id, document, { ifRevision: revisionOf(reply), ...writing });
-          turn.succeed();
-          return stored;
+          const unlock = locks.unlockPreference();
+          return await this.#put(id, document, { ifRevision: revisionOf(reply), unlock, ...writing });
         } catch (error) {
-          if (!hasCode(error, 'precondition_failed') || !(await turn.afterConflict(key))) throw error;
+          if (!hasCode(error, 'precondition_failed') || !(await locks.afterConflict(key))) throw error;
         }
       }
     } finally {
-      turn.leave();
+      locks.leave();
     }
   }
 
@@ -208,9 +207,9 @@ export class Collection {
 
   /** @param {string} method @param {string} path @param {unknown} body @param {WriteOptions} options */
   #write(method, path, body, options) {
-    const { timestamps, where, batchId, signal } = options;
+    const { timestamps, where, batchId, unlock, signal } = options;
     const conditions = conditionHeaders(options);
-    const headers = batchId ? { ...conditions, Prefer: batchPreference(batchId) } : conditions;
+    const headers = { ...conditions, ...preferring(batchId && batchPreference(batchId), unlock) };
     const parameters = writeParameters(options);
     const search = queryWithWhere(where, timestamps ? { ...parameters, timestamps } : parameters);
     return this.#db.request(method, path + search, { body, headers, signal });

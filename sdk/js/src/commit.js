@@ -8,13 +8,12 @@ import { MINIMAL } from './cluster.js';
 import { query } from './encode.js';
 import { Unavailable, hasCode } from './errors.js';
 import { stringify } from './json.js';
-import { newKey } from './request.js';
+import { newKey, preferring } from './request.js';
 import { backoffMs, now, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { CoracleError } from './errors.js' */
-/** @import { Options } from './request.js' */
 
 /** If the operations are encoded already, each has its JSON in `text`.
  *  @typedef {{method: string, path: string, text?: string}} Step */
@@ -36,14 +35,14 @@ const bodyOfCommit = (operations) =>
 
 /** Returns the leader's refusal if an upsert lacks its index, and no copy of the request can ever take effect.
  *  @param {Coracle} db @param {Step[]} operations of which the first is a write
- *  @param {Options} options @param {'keep'} [timestamps]
+ *  @param {{signal?: AbortSignal, unlock?: string}} options `unlock` is the preference that releases its locks
+ *  @param {'keep'} [timestamps]
  *  @param {(reply: api.Reply) => void} [receive] asks for the stored documents, and gets the response */
-export async function sendCommit(db, operations, options, timestamps, receive) {
-  const { signal } = options;
-  const headers = { 'Idempotency-Key': newKey(), ...(receive ? {} : MINIMAL) };
+export async function sendCommit(db, operations, { signal, unlock }, timestamps, receive) {
+  const headers = { 'Idempotency-Key': newKey(), ...preferring(!receive && MINIMAL.Prefer, unlock) };
   const path = `/v1/transactions${query({ timestamps })}`;
   const send = (/** @type {Step[]} */ some) =>
-    db.request('POST', path, { encoded: bodyOfCommit(some), headers, ...options });
+    db.request('POST', path, { encoded: bodyOfCommit(some), headers, signal });
   let refusal;
   try {
     const reply = await send(operations);

@@ -150,7 +150,6 @@ export class Connection {
       this.#isFlushDue = true;
       Promise.resolve().then(this.#flushAfterTick); // fake timers replace nextTick() and queueMicrotask()
     }
-    if (this.hasRoom) call.request.onPipelined?.();
   }
 
   /** @param {Call} call @param {unknown} cause */

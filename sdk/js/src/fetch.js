@@ -64,6 +64,7 @@ function headersToSend(node, method, headers) {
 /** @type {Transport} */
 export const fetchTransport = {
   quickCallsMax: 64,
+  lockCallsMax: environment.location ? 2 : 24, // A browser has six connections to a node, and the commits need some.
 
   async send(node, { method, path, headers, body, lane }, seconds, signal, attempt) {
     const controller = new AbortController();

@@ -8,20 +8,19 @@ import { environment, newId } from './time.js';
 /** Calls of different lanes share no connection, so that slow calls do not hold back quick ones.
  *
  *  read, write   of one document, or a transaction; these are pipelined
- *  turn N        the commits of one contended line, and the reads behind them; pipelined too, and they take no place
+ *  lock          reads that may wait for document locks; each has its own connection
  *  slow          lists, changes by filter, large bodies, and all else
  *  poll, urgent  long polls, and renewals of locks; they take no place
  *
- *  @typedef {'read' | 'write' | 'slow' | 'poll' | 'urgent' | `turn ${number}`} Lane */
+ *  @typedef {'read' | 'write' | 'lock' | 'slow' | 'poll' | 'urgent'} Lane */
 
 /** The client's own calls have seven more options. `lane` overrides the lane that method and path suggest. `encoded`
  *  is a body that is sent as it is. With `raw`, the body of a successful response stays text. `shape` overrides
  *  shapeOf(). With `callerRepeats`, a request leaves a silent node although it has no retries of its own.
- *  `onLeave` is called when it does so. `onPipelined` is called when the request has joined a pipeline, so that the
- *  node will make the lane's next reads wait for it. `mayBeHidden` says that a proxy may never pass the path on, so
- *  only a node's own errors are retried.
+ *  `onLeave` is called when it does so. `mayBeHidden` says that a proxy may never pass the path on, so only
+ *  a node's own errors are retried.
  *  @typedef {api.RequestOptions & {lane?: Lane, encoded?: string, raw?: boolean, shape?: string,
- *    callerRepeats?: boolean, mayBeHidden?: boolean, onLeave?: () => void, onPipelined?: () => void}} Options */
+ *    callerRepeats?: boolean, mayBeHidden?: boolean, onLeave?: () => void}} Options */
 
 /** The names of `headers` are spelled like Content-Type. No path or header holds anything that could end a line.
  *  @typedef {object} Prepared
@@ -30,8 +29,7 @@ import { environment, newId } from './time.js';
  *  @property {Map<string, string>} headers
  *  @property {string | undefined} body
  *  @property {Lane} lane
- *  @property {boolean} isWrite
- *  @property {() => void} [onPipelined] */
+ *  @property {boolean} isWrite */
 
 /** @typedef {{status: number, headers: Headers, text: string}} Received */
 
@@ -41,6 +39,7 @@ import { environment, newId } from './time.js';
 /** `send` makes one attempt. It rejects with `NoResponse`, also after an abort.
  *  @typedef {object} Transport
  *  @property {number} quickCallsMax of the lanes `read` and `write`, each
+ *  @property {number} lockCallsMax of the lane `lock`
  *  @property {(node: string, request: Prepared, seconds: number, signal?: AbortSignal, attempt?: Attempt) =>
  *    Promise<Received>} send */
 
@@ -129,15 +128,20 @@ export function prepare(givenMethod, givenPath, options) {
   }
   if (isWrite && retry === 'key' && !headers.has('Idempotency-Key')) headers.set('Idempotency-Key', newKey());
   /** @type {Prepared} */
-  const request = { method, path, headers, body, lane: 'slow', isWrite, onPipelined: options.onPipelined };
+  const request = { method, path, headers, body, lane: 'slow', isWrite };
   request.lane = chooseLane(request, options);
   return request;
 }
 
+/** Returns the header Prefer, if there is a preference. @param {(string | false | undefined)[]} preferences
+ *  @returns {Record<string, string>} */
+export const preferring = (...preferences) =>
+  preferences.some(Boolean) ? { Prefer: preferences.filter(Boolean).join(', ') } : {};
+
 export const newKey = () => environment.crypto?.randomUUID?.() ?? newId();
 
 /** @param {Lane} lane */
-export const isQuickLane = (lane) => lane === 'read' || lane === 'write' || String(lane).startsWith('turn ');
+export const isQuickLane = (lane) => lane === 'read' || lane === 'write';
 
 /** @param {Prepared} request @param {Options} options @returns {Lane} */
 function chooseLane(request, { lane = suggestedLane(request), retry }) {

@@ -13,13 +13,12 @@ import { OverlayDependencies, ReadDependencies } from './dependencies.js';
 import { copyAsJson } from './encode.js';
 import { Conflict, CoracleError, Unavailable } from './errors.js';
 import { stringify } from './json.js';
-import { LONG_PAGE_MAX, PAGE_MAX, fetchReads, readOf } from './matches.js';
+import { LONG_PAGE_MAX, PAGE_MAX, readOf } from './matches.js';
 import { nextTask } from './time.js';
 
-/** @import { Coracle } from './client.js' */
+/** @import { DocumentLocks } from './document_locks.js' */
 /** @import { Joins } from './joins.js' */
 /** @import { Matches, Page } from './matches.js' */
-/** @import { Turn } from './turns.js' */
 /** @import { Overlay } from './writes.js' */
 
 /** @typedef {{path: string, limit?: string, count?: unknown, guard?: unknown, fields?: string, etag?: string,
@@ -109,10 +108,7 @@ export class Snapshot {
   checkedPaths = new Set();
   /** The run depends only on which documents its lists have, so a lone upsert patches whatever version is stored. */
   checksOnlyIds = false;
-  /** The turn's options for the next request. @type {object | undefined} */
-  #nextOptions;
-  #db;
-  #turn;
+  #locks;
   #signal;
   /** @type {Set<ReadPromise>} */
   #pending = new Set();
@@ -132,10 +128,9 @@ export class Snapshot {
   #readDependencies = new ReadDependencies();
   #overlayDependencies = new OverlayDependencies();
 
-  /** @param {Coracle} db @param {Turn} turn which may hold back reads @param {AbortSignal} [signal] */
-  constructor(db, turn, signal) {
-    this.#db = db;
-    this.#turn = turn;
+  /** @param {DocumentLocks} locks which sends the requests @param {AbortSignal} [signal] */
+  constructor(locks, signal) {
+    this.#locks = locks;
     this.#signal = signal;
   }
 
@@ -325,7 +320,7 @@ export class Snapshot {
     /** @type {Map<string, Read>} */
     const wanted = new Map();
     keys.forEach((key, i) => wanted.set(key, this.seen.get(key)?.read ?? reads[i]));
-    this.#nextOptions = await this.#turn.beforeReads(wanted, { takesLane: true });
+    this.#locks.beforeReads(wanted);
     /** @type {Asked[]} */
     const added = [];
     wanted.forEach((read, key) => {
@@ -461,7 +456,8 @@ export class Snapshot {
 
   /** Asks only for the etags of the reads that are not wanted.
    *  @param {Asked[]} all
-   *  @param {number} [since] asks for the writes after this revision @returns {ReturnType<typeof fetchReads>} */
+   *  @param {number} [since] asks for the writes after this revision
+   *  @returns {ReturnType<DocumentLocks['fetchReads']>} */
   async #send(all, since) {
     // In Node.js 20, a spread that is followed by a new field is several times slower than Object.assign().
     const brief = all.map(({ key, read, isWanted }) => {
@@ -471,9 +467,7 @@ export class Snapshot {
       return Object.assign({}, read, { guard: undefined, documents: false });
     });
     const headers = since === undefined ? undefined : { Prefer: `written-since=${since}` };
-    const options = { signal: this.#signal, headers, ...this.#nextOptions };
-    this.#nextOptions = undefined;
-    return fetchReads(this.#db, brief, options);
+    return this.#locks.fetchReads(brief, { signal: this.#signal, headers });
   }
 
   #requireOpen() {

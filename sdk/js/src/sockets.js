@@ -4,7 +4,7 @@
 // `retrySeconds` count only from when a call is sent. The lanes are:
 // - Reads of one document: 512 calls in flight, or 64 with fetch(). Python's AsyncCoracle allows 1,024.
 // - Writes of one document, and transactions: the same limits.
-// - Contended commits and the reads behind them: up to 8 lanes without a limit, only in Node.js.
+// - Reads that may wait for document locks: 24 calls, each with its own connection, or 2 in a browser.
 // - Renewals and releases of locks: no limit. Node.js opens a connection for each call, up to 64.
 // - Lists, changes by filter, imports, bodies over 64 KiB and all else: 48 calls, each with its own connection. Only 16
 //   may have one shape, which is the same method, collection and parameter names.
@@ -153,6 +153,7 @@ export class Pool {
 
 class SocketTransport {
   quickCallsMax = 512;
+  lockCallsMax = 24;
   /** @type {Map<string, Partial<Record<Lane, Pool>> & {addresses: Addresses}>} */
   #pools = new Map();
   #makeContext;

@@ -2,6 +2,7 @@
 
 import { collectionOfPath, idOfPath } from './combine.js';
 import { sendCommit } from './commit.js';
+import { DocumentLocks } from './document_locks.js';
 import { fieldsForPaths, hasDottedName, rejectPaths, rejectPathsInDocument } from './dotted.js';
 import { copyAsJson, documentOf, jsonPatch, nameOf, query, segment, writeParameters } from './encode.js';
 import { Conflict, CoracleError, hasCode, isMismatch } from './errors.js';
@@ -26,7 +27,6 @@ import { IN_FILTER, SELECTION, matchesOf } from './selection.js';
 import { NewIds, reserveIds } from './serial.js';
 import { Snapshot } from './snapshot.js';
 import { newId, nextTask } from './time.js';
-import { Turn } from './turns.js';
 import { withUnknownFields } from './unknown.js';
 import { UPSERT, parseUpsert } from './upsert_key.js';
 import { KeyLookup } from './upsert_lookup.js';
@@ -39,7 +39,6 @@ import { Writes } from './writes.js';
 /** @import { Derived, Joins } from './joins.js' */
 /** @import { Lock } from './lock.js' */
 /** @import { Kind } from './options.js' */
-/** @import { Changes } from './predictions.js' */
 /** @import { Query } from './queries.js' */
 /** @import { ParsedUpsert } from './upsert_key.js' */
 /** @import { Match } from './upsert_lookup.js' */
@@ -112,15 +111,6 @@ const mayCreate = ({ method, create }) => method === 'post' || method === 'put' 
  *  @param {WriteStep} [step] a document's last write */
 const escapesCascades = (step) => step?.write.method === 'delete' || step?.write.method === 'post';
 
-/** Tells whether a write names one of these fields. It misses paths and quoted names, which costs only time.
- *  @param {Write} write @param {string} [fields] */
-function changesFields({ method, body }, fields) {
-  if (method !== 'patch' || fields === undefined) return true;
-  const isChanged = (/** @type {string} */ name) =>
-    Array.isArray(body) ? body.some((operation) => operation?.path === `/${name}`) : name in body;
-  return fields.split(',').some(isChanged);
-}
-
 /** Returns a copy of a new document, with the model's defaults. Its id is undefined if neither gives one.
  *  @param {unknown} collection @param {unknown} document */
 function bodyOfNew(collection, document) {
@@ -147,36 +137,34 @@ function requireNoWrites([step]) {
  *  @param {(tx: Transaction) => Promise<unknown>} [commit] @returns {Promise<Awaited<R>>} */
 export async function runTransaction(db, build, options, commit = (tx) => tx.commit()) {
   const { signal, work = build } = options;
-  const turn = new Turn(db, signal, work);
+  const locks = new DocumentLocks(db, signal, work);
   try {
     for (;;) {
-      const snapshot = new Snapshot(db, turn, signal);
+      const snapshot = new Snapshot(locks, signal);
       snapshot.checksOnlyIds = options.checksOnlyIds?.() ?? false;
-      const tx = new Transaction(db, snapshot, turn, options);
+      const tx = new Transaction(db, snapshot, locks, options);
       try {
         const result = await build(tx);
         await snapshot.settle(() => tx.endWrites());
-        const { sure, possible, checked } = tx.readsItChanges();
-        if (await turn.giveWay(sure, possible, checked)) continue;
+        locks.learn(() => tx.readsItChanges());
         await commit(tx);
-        turn.succeed((key) => snapshot.seen.get(key)?.etag, tx.writtenPaths());
         return result;
       } catch (error) {
         snapshot.close();
         if (!snapshot.conflict) throw error;
       }
       const { changed, seen, conflict } = snapshot;
-      if (!(await turn.afterConflict(changed, [...seen.keys()], seen.get(changed)?.read.path))) throw conflict;
+      if (!(await locks.afterConflict(changed, seen))) throw conflict;
     }
   } finally {
-    turn.leave();
+    locks.leave();
   }
 }
 
 export class Transaction {
   #db;
   #snapshot;
-  #turn;
+  #locks;
   #signal;
   #writes;
   #combines;
@@ -212,11 +200,12 @@ export class Transaction {
   #unchecked = [];
   #isSent = false;
 
-  /** @param {Coracle} db @param {Snapshot} snapshot @param {Turn} turn @param {api.TransactionOptions} options */
-  constructor(db, snapshot, turn, { combineWrites, timestamps, signal }) {
+  /** @param {Coracle} db @param {Snapshot} snapshot @param {DocumentLocks} locks
+   *  @param {api.TransactionOptions} options */
+  constructor(db, snapshot, locks, { combineWrites, timestamps, signal }) {
     this.#db = db;
     this.#snapshot = snapshot;
-    this.#turn = turn;
+    this.#locks = locks;
     this.#writes = new Writes(snapshot);
     this.#combines = isOn(combineWrites ?? db.combineWrites);
     this.#timestamps = timestamps;
@@ -815,27 +804,11 @@ export class Transaction {
     return this.#writes.combine(({ index }) => this.#errors.has(index));
   }
 
-  /** Tells which of its reads the writes change. */
+  /** Returns the reads that its writes may change, or nothing if it has no writes. */
   readsItChanges() {
-    /** @type {Changes} */
-    const changes = { sure: [], possible: [], checked: [] };
-    if (this.#writes.steps.length === 0) return changes;
-    const { sure, possible, checked } = changes;
-    this.#snapshot.seen.forEach(({ read }, key) => {
-      const write = this.#written.get(read.path)?.write;
-      if (write) (read.path.includes('/') && changesFields(write, read.fields) ? sure : possible).push(key);
-      else if (relatedCollections(read).some((name) => this.#written.has(segment(name)))) possible.push(key);
-      else checked.push(key);
-    });
-    // Lists with different filters meet in the lines of the documents that they have read and change.
-    this.#isPartial.forEach((isPartial, key) => {
-      if (!isPartial && this.#written.has(key) && !this.#snapshot.seen.has(key)) sure.push(key);
-    });
-    return changes;
-  }
-
-  writtenPaths() {
-    return this.#written.keys();
+    if (this.#writes.steps.length === 0) return undefined;
+    const reads = Array.from(this.#snapshot.seen.values(), ({ read }) => read);
+    return reads.filter((read) => [read.path, ...relatedCollections(read)].some((path) => this.#written.has(path)));
   }
 
   /** Without writes there is nothing to send, since the last read has confirmed all others.
@@ -850,7 +823,7 @@ export class Transaction {
       await rejectPathsInDocument(this.#db, url, body, this.#signal);
     }
 
-    const options = { signal: this.#signal, ...this.#turn.commitOptions() };
+    const options = { signal: this.#signal, unlock: this.#locks.unlockPreference() };
     try {
       // The checks come last, so that an error's `operation` counts the program's own writes.
       const operations = [...writes, ...this.#snapshot.checks()];

@@ -12,7 +12,6 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from contextvars import ContextVar
 from typing import Any, Literal, Protocol
-from weakref import WeakValueDictionary
 
 from .arguments import _flag, _function, _seconds, _timeout, _wrong
 from .attempts import _Attempts
@@ -92,11 +91,8 @@ class _Cluster:
         self._polls: list[Any] = []  # The long polls that readers share; watch.py keeps them.
         self._questions: dict[object, Any] = {}  # concerns.py keeps the unsent request of each event loop here.
         self._upsert_groups: dict[object, Any] = {}  # upsert.py keeps the upserts that begin together here.
-        self._contention: WeakValueDictionary[object, Any] = WeakValueDictionary()  # turns.py keeps its lines here.
-        self._written_at: dict[str, float] = {}  # turns.py notes the latest commits here, by their paths.
-        self._histories: dict[object, Any] = {}  # predictions.py notes here what transactions have changed.
-        # The share of the recent commits that have waited for the client's other transactions, or conflicted with them.
-        self._collision_rate = 0.0
+        self._conflicted_at: dict[object, float] = {}  # document_locks.py notes here which reads have conflicted,
+        self._habits: dict[object, Any] = {}  # and here what the program's functions have changed.
         self._set_up()
         self._leader_search = _LeaderSearch(self._nodes, self._runtime, self._transport.exchange)
         self._monitor = _Monitor(self._nodes, self._runtime, self._transport.exchange)

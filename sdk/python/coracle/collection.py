@@ -19,6 +19,7 @@ from .calls import _R, _Awaiting, _Blocking, _call, _loop
 from .clock import _backoff_seconds, _new_id
 from .cluster import _Cluster
 from .cursors import _paginate
+from .document_locks import _DocumentLocks
 from .errors import (
     Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _pass_on_warning, _unavailable,
 )
@@ -53,7 +54,6 @@ from .serial_ids import _is_serial_id, _provisional_id, _reserve_ids
 from .signatures import _First, _Get, _Later, _List, _Paginate, _Stream
 from .silence import _Silence
 from .sqlmodels import _give_sql_id
-from .turns import _Turn
 from .upsert_keys import Key
 from .where import _NO_WHERE, _query_with_where
 
@@ -196,29 +196,24 @@ class _Collection(_Named[T]):
     async def _write_if_unchanged(
         self, id: Id, where: Filter, prepare: Callable[[Any], Awaitable[Any]],
         send: Callable[[Any, dict[str, str]], Awaitable[_R]], conditions: dict[str, str], may_create: bool = True,
-        function: object = None,
     ) -> _R:
         """Reads the document, and sends the body that `prepare` makes of it, until no other write comes in between.
-        The program's own `conditions` name the revision already, so they get one attempt. `function` is the program's.
-        """
+        The program's own `conditions` name the revision already, so they get one attempt."""
         key, url = _document_path(self, id), self._url(id, where)
-        with _Turn(self._db, function or prepare) as turn:
-            await turn.before_reads({key: {"path": key}})
+        with _DocumentLocks(self._db) as locks:
             while True:
+                await locks.before_update(key)
                 reply = await (self._get(id, where) if may_create else self._db._request("GET", url))
                 body = await prepare(reply.body if reply else None)
-                if await turn.give_way([key]):
-                    continue
 
                 unchanged = _conditions(reply.revision) if reply else _conditions(_LEFT_OUT, True)
+                unlock = locks.unlock_preference()
                 try:
-                    result = await send(body, conditions or unchanged)
-                    turn.succeed({}, [key])
-                    return result
+                    return await send(body, {**(conditions or unchanged), **({"Prefer": unlock} if unlock else {})})
                 except CoracleError as error:
                     # If the read has found nothing either, a 404 is the write's own answer.
                     is_outdated = error.code in _OUTDATED and (reply or error.code == "precondition_failed")
-                    if conditions or not is_outdated or not await turn.after_conflict(key, [], key):
+                    if conditions or not is_outdated or not await locks.after_conflict(key, {key: {"path": key}}):
                         raise
 
     @_call
@@ -284,7 +279,7 @@ class _Collection(_Named[T]):
             return await old.updated(self.name, new) if old else _GivenDocument(self._db, self._rules, new, id).fields
 
         send = functools.partial(self._put, id, self._url(id, where, **options))
-        return await self._write_if_unchanged(id, where, prepare, send, {}, False, change)
+        return await self._write_if_unchanged(id, where, prepare, send, {}, False)
 
     @_call
     @_exact_times

@@ -38,11 +38,14 @@ def _closing_operations(path: str) -> list[Document]:
 
 async def _send_commit(
     db: _Cluster, writes: list[str], checks: list[Document], writable_path: str, options: Document,
-    receive: Callable[[Reply], None] | None,
+    receive: Callable[[Reply], None] | None, unlock: str | None = None,
 ) -> CoracleError | None:
     """Returns the leader's refusal if an upsert lacks its index, and no copy of the request can ever take effect.
-    `receive` asks for the stored documents, and gets the response."""
+    `receive` asks for the stored documents, and gets the response. `unlock` is the preference that releases the
+    transaction's locks."""
     headers = {**({} if receive else _MINIMAL), "Idempotency-Key": os.urandom(16).hex()}
+    if unlock:
+        headers["Prefer"] = unlock if receive else f"{headers['Prefer']}, {unlock}"
     # The checks come last, so that an error's `operation` counts the program's own writes.
     texts = [*writes, _stringify(checks).removeprefix("[").removesuffix("]")] if checks else writes
     commit = _Encoded(f'{{"operations":[{",".join(texts)}]}}')

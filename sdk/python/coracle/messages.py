@@ -14,7 +14,7 @@ from typing import Any, Literal, NamedTuple
 from urllib.parse import urlsplit
 
 # The kind of connection that a request takes in AsyncCoracle; pipelines.py has the rules.
-_Lane = Literal["read", "write", "slow", "poll", "urgent"]
+_Lane = Literal["read", "write", "lock", "slow", "poll", "urgent"]
 
 _HEAD_BYTES_MAX = 1 << 20
 _is_token = re.compile(r"[-!#$%&'*+.^_`|~0-9A-Za-z]+").fullmatch

@@ -5,6 +5,7 @@
                   After a call that was alone, the next one leaves at once.
     urgent        renewals and releases of locks: likewise, but without a bound on the calls
     slow          lists, imports, changes by filter, large bodies: one call on each connection
+    lock          reads that may wait for document locks: likewise
     poll          long polls: likewise, but without a bound on the calls
 
 A gate bounds the calls of a lane that are under way. The others wait in front of it, and none of their timers runs.
@@ -33,7 +34,7 @@ from .silence import _OVERDUE_SECONDS
 if TYPE_CHECKING:
     import asyncio
 
-_CALLS_MAX = {"read": 1024, "write": 1024, "slow": 48, "poll": math.inf, "urgent": math.inf}
+_CALLS_MAX = {"read": 1024, "write": 1024, "lock": 24, "slow": 48, "poll": math.inf, "urgent": math.inf}
 _CALLS_OF_SHAPE_MAX = 16
 _PIPELINES_MAX = 4  # connections of a quick lane to a node that takes pipelined requests
 _CONNECTIONS_MAX = 32  # the same for any other peer
@@ -420,7 +421,8 @@ class _Pipelines:
     def exchange(self, node: _Node, request: _Request) -> Awaitable[_Response]:
         lanes = self._lanes()
         if (pool := lanes.pools.get((node, request.lane))) is None:
-            pool = lanes.pools[node, request.lane] = _Pool(lanes.loop, node, request.lane not in ("slow", "poll"))
+            is_quick = request.lane not in ("lock", "slow", "poll")
+            pool = lanes.pools[node, request.lane] = _Pool(lanes.loop, node, is_quick)
         return pool.send(request)
 
     def close_idle(self, node: _Node | None = None) -> None:

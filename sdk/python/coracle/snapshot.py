@@ -21,8 +21,9 @@ from urllib.parse import unquote
 from .calls import _R, _Awaiting
 from .cluster import _Cluster
 from .dependencies import _OverlayDependencies, _ReadDependencies
+from .document_locks import _DocumentLocks
 from .errors import Conflict, CoracleError, Document, Unavailable, _is_from_signal
-from .matches import _PAGE_MAX, _fetch_reads, _is_of_one_document
+from .matches import _PAGE_MAX, _is_of_one_document
 from .values import _stringify
 
 _READS_MAX = 1000
@@ -92,7 +93,7 @@ class _Snapshot:
         self.is_closed = False  # Reads that end later fail, and change nothing here.
         self._db, self._mutex = db, db._runtime.new_mutex()
         self._kinds = db._schema_kinds
-        self.before_reads: Callable[[dict[str, Document]], Awaitable[None]] | None = None  # It may hold them back.
+        self.locks = _DocumentLocks(db)  # _run_transaction() replaces them by those that all runs share.
         self.reads: dict[str, Document] = {}  # by _key_of_read()
         self.etags: dict[str, str | None] = {}
         self.checked_paths: set[str] = set()  # The written documents whose stored state these reads cover.
@@ -243,8 +244,7 @@ class _Snapshot:
         for key in unchecked:  # A read of its ids goes with it, and takes its place among the checks.
             ids = {**wanted[key], "fields": "id", "etag": "content"}
             wanted = {**wanted, _key_of_read(ids): ids}
-        if self.before_reads:
-            await self.before_reads(wanted)
+        self.locks.before_reads(wanted)
         _require_few_reads(len(self.reads) + sum(key not in self.reads for key in wanted))
         tries_alone = len(self.reads) > _REPEATED_READS_MAX and all(map(_is_of_one_document, wanted.values()))
         results = (await self._fetch_unchanged(wanted) if tries_alone else None) or await self._fetch_all(wanted)
@@ -365,7 +365,7 @@ class _Snapshot:
             return {**read, "documents": False}
 
         options = {} if since is None else {"headers": {"Prefer": f"written-since={since}"}}
-        reply = await _fetch_reads(self._db, [brief(*each) for each in reads.items()], self._is_exact, **options)
+        reply = await self.locks.fetch_reads([brief(*each) for each in reads.items()], self._is_exact, **options)
         self._kinds.note_tables(reply.get("tables", ()))
         return _Results(dict(zip(reads, reply["results"])), reply["revision"], reply.get("written"))
 

@@ -8,7 +8,6 @@ import functools
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, Optional, TypeVar, cast
-from urllib.parse import unquote
 
 from .arguments import (
     _LEFT_OUT, Expiry, Fields, Id, Timestamps, _collection_name, _count, _fields, _flag, _function, _name, _rows_of,
@@ -23,6 +22,7 @@ from .collection import AsyncCollection
 from .combine import _WriteStep
 from .commit import _operation, _send_commit
 from .decimals import _TableBody
+from .document_locks import _DocumentLocks
 from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
 from .field_rules import _FieldRules, _rules_of
 from .filters import trusted_filter
@@ -40,7 +40,6 @@ from .operators import Filter
 from .partial import _PartialElements
 from .patch_values import _decimals_in
 from .patches import Patch, _EncodedPatch, _pointer
-from .predictions import _ChangedReads
 from .queries import (
     Collation, Expand, Page, _count_query, _document_path, _first_query, _groups_query, _list_query, _load,
     _matches_to_change, _model_of, _Query, _Source,
@@ -55,7 +54,6 @@ from .signatures import (
 from .snapshot import _Snapshot
 from .sqlmodels import _give_sql_id
 from .transaction_upserts import _WaitingUpserts
-from .turns import _Turn
 from .upsert_keys import Key, _Upsert, _upsert_of_call, _upsert_of_row
 from .values import _stringify
 from .where import _NO_WHERE, _filter_of_document, _filter_of_write
@@ -683,41 +681,11 @@ class _Transaction:
             self._is_combined = True
             await self._writes.combine({*self._locks, *self._claims})
 
-    def _written_paths(self) -> set[str]:
-        paths = set()
-        for name, ids in self._targets.items():
-            paths.add(collection := _segment(name))
-            paths.update([f"{collection}/{_segment(id)}" for id in ids])
-        return paths
-
-    def _reads_it_changes(self, written_paths: set[str]) -> _ChangedReads:
-        sure, possible, checked = [], [], []
-        for key, read in self._snapshot.reads.items():
-            if read["path"] not in written_paths:
-                checked.append(key)
-            elif "/" in read["path"] and self._changes_fields(read):
-                sure.append(key)
-            else:
-                possible.append(key)
-        # Lists with different filters meet in the lines of the documents that they have read and change.
-        for (name, id), is_partial in self._is_partial.copy().items():
-            if not is_partial and (path := f"{name}/{id}") in written_paths and path not in self._snapshot.reads:
-                sure.append(path)
-        return sure, possible, checked if self._operations else []
-
-    def _changes_fields(self, read: Document) -> bool:
-        """Tells whether the document's write names a field of the read. It misses paths and quoted names, which costs
-        only time."""
-        if "fields" not in read:
-            return True
-        name, id = map(unquote, read["path"].split("/"))
-        write = self._db._parse(self._operations[self._targets[name][id]].encode())
-        if write["method"] != "patch":
-            return True
-        body, fields = write["body"], read["fields"].split(",")
-        if isinstance(body, dict):
-            return any(field in body for field in fields)
-        return any(isinstance(each, dict) and each.get("path") == f"/{field}" for each in body for field in fields)
+    def _reads_it_changes(self) -> Iterable[Document] | None:
+        """Returns the reads that its writes may change, or None if it has no writes."""
+        paths = set(map(_segment, self._targets))
+        paths.update(_document_path(name, id) for name, ids in self._targets.items() for id in ids)
+        return [read for read in self._snapshot.reads.values() if read["path"] in paths] if self._operations else None
 
     async def _commit(self) -> None:
         """Without writes there is nothing to send, since the last read has confirmed all others."""
@@ -755,7 +723,8 @@ class _Transaction:
             return
         checks, writable_path = self._snapshot.checks(), _document_path(next(iter(self._targets)), 0)
         try:
-            await _send_commit(self._db, writes, checks, writable_path, self._options, self._receive)
+            unlock = self._snapshot.locks.unlock_preference()
+            await _send_commit(self._db, writes, checks, writable_path, self._options, self._receive, unlock)
         except CoracleError as error:
             if error.code == "duplicate_operation":
                 error.problem["detail"] += _ONE_WRITE
@@ -796,19 +765,16 @@ class AsyncTransaction(_Transaction, _Awaiting):
 async def _run_transaction(db: _Cluster, begin: Callable[[], _Transaction], function: Callable[[Any], object]) -> Any:
     """Runs the function and commits, again and again while its reads are outdated."""
     _function("The argument of transaction()", function, db)
-    with _Turn(db, function) as turn:
+    with _DocumentLocks(db, function) as locks:
         while True:
             tx = begin()
             snapshot = tx._snapshot
-            snapshot.before_reads = turn.before_reads
+            snapshot.locks = locks
             try:
                 result = await db._runtime.resolve(function(tx))
                 await snapshot.settle(tx._combine)
-                written = tx._written_paths()
-                if await turn.give_way(*tx._reads_it_changes(written)):
-                    continue
+                locks.learn(tx._reads_it_changes)
                 await tx._commit()
-                turn.succeed(snapshot.etags, written)
                 return result
             except _CutTimes:
                 continue
@@ -817,6 +783,5 @@ async def _run_transaction(db: _Cluster, begin: Callable[[], _Transaction], func
                     raise
             finally:
                 snapshot.is_closed = True
-            path = snapshot.reads[snapshot.changed]["path"]
-            if not await turn.after_conflict(snapshot.changed, snapshot.reads, path):
+            if not await locks.after_conflict(snapshot.changed, snapshot.reads):
                 raise snapshot.conflict

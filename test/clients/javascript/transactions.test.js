@@ -1,12 +1,11 @@
 // Goal: what only JavaScript has in a transaction that reads: aborts, reads that run side by side or are not awaited,
-// and turns. sdk/test_transactions.py has what all clients share.
+// and bursts. sdk/test_transactions.py has what all clients share.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Coracle, gte, increment, isIn, jsonPatch, ne, setTo } from '../../../sdk/js/coracle.js';
 import { copyAsJson } from '../../../sdk/js/src/encode.js';
 import { parse, stringify } from '../../../sdk/js/src/json.js';
-import { Turn } from '../../../sdk/js/src/turns.js';
 import { withCluster } from '../lib/cluster.js';
 
 const cluster = withCluster();
@@ -38,7 +37,7 @@ test('reads side by side share a request, and a conflict in them leaves no unhan
     return [await second, await count];
   });
   assert.deepEqual([found, runs], [[{ id: 'b' }, 1], 2]);
-  assert.equal(request.mock.calls.filter((call) => call.arguments[1] === '/v1/reads').length, 4);
+  assert.equal(request.mock.calls.filter((call) => call.arguments[2]?.body?.reads?.length > 0).length, 4);
 });
 
 test('writes that follow a read which was not awaited are committed too, or nothing is', async () => {
@@ -88,69 +87,6 @@ test('a burst takes few runs: of nested transactions, of transfers, and of diffe
   }
   assert.deepEqual((await db.collection('burst').list().toArray()).map(({ n }) => n), [0, 0, 0, 30]);
   assert.equal(await db.collection('seats').count(), 30);
-});
-
-test('a stuck function loses its turn, and a waiting transaction can be aborted', async () => {
-  const [db, controller] = [connect(), new AbortController()];
-  let runs = 0;
-  // A turn ends after a second. So the transaction that has to wait for it does its read beforehand.
-  let aborted, resume;
-  const prepare = (hasRead) => {
-    const build = async (tx) => {
-      await addTo(tx, 'stuck', 'a');
-      await new Promise(hasRead);
-      setImmediate(() => setImmediate(() => controller.abort())); // it begins to wait one task after this function
-    };
-    aborted = db.transaction(build, { signal: controller.signal });
-  };
-  await db.transaction(async (tx) => {
-    if (++runs === 2) {
-      resume();
-      await assert.rejects(aborted, { name: 'AbortError' });
-    }
-    await addTo(tx, 'stuck', 'a');
-    if (runs === 1) {
-      await db.collection('stuck').put('a', { n: 0 });
-      resume = await new Promise(prepare);
-    }
-    if (runs === 2) await db.transaction((inner) => addTo(inner, 'stuck', 'a', 10));
-  });
-  assert.deepEqual([runs, (await db.collection('stuck').get('a')).n], [3, 11]);
-});
-
-test('the oldest goes first, and a read that stays unchanged soon holds nobody back', async () => {
-  const db = { retrySeconds: 600 };
-  const [turns, started] = [Array.from({ length: 8 }, () => new Turn(db)), []];
-  const finish = async (i, etag) => {
-    turns[i].succeed(() => etag);
-    turns[i].leave();
-    for (let step = 0; step < 10; step++) await undefined;
-    return started.splice(0);
-  };
-  await turns[0].afterConflict('c/a');
-  turns[7].giveWay(['c/a']).then(() => started.push(7));
-  for (const i of [6, 2, 4, 1, 5, 3]) turns[i].afterConflict('c/a').then(() => started.push(i));
-  const other = new Turn(db);
-  assert.equal(await other.giveWay(['c/b']), false);
-  other.leave();
-  const order = [];
-  for (const [i, etag] of [...'xyzzzzzz'].entries()) order.push(await finish(i, etag));
-  assert.deepEqual(order, [[1], [2], [3], [4, 5], [6, 7], [], [], []]);
-  assert.equal(turns[0].isContended, false);
-});
-
-test("only a conflict with another client's commit causes a pause", async (t) => {
-  const random = t.mock.method(Math, 'random'); // It decides on each pause.
-  const db = { retrySeconds: 600 };
-  for (const [written, pauses] of [['c/a', false], ['c/other', true]]) {
-    const turn = new Turn(db);
-    for (let conflicts = 0; conflicts < 2; conflicts++) {
-      new Turn(db).succeed(undefined, [written]);
-      await turn.afterConflict('c/a');
-    }
-    turn.leave();
-    assert.equal(random.mock.callCount() > 0, pauses);
-  }
 });
 
 test('a read does not miss a deleteAll that was not awaited', async () => {

@@ -133,7 +133,7 @@ def test_the_transaction_checks_only_which_document_has_the_key(connect, cluster
     call("put", 1, {**ADA, "n": 0})
 
     def after_each_read(change):
-        proxy.after = lambda seen: seen == "POST /v1/reads" and change()
+        proxy.after = lambda seen: seen.startswith("POST /v1/reads") and change()
 
     def patch(body):
         return cluster.leader.request("PATCH", f"/v1/collections/{name}/1", json.dumps(body))
@@ -160,7 +160,7 @@ def test_the_transaction_does_not_guess_its_result(connect, cluster, name, proxy
 
     def interfere(seen):
         # The read with the overlay is the last before a commit.
-        if seen == "POST /v1/reads" and b'"overlay"' in proxy.bodies[-1] and len(commits) < patches_n:
+        if seen.startswith("POST /v1/reads") and b'"overlay"' in proxy.bodies[-1] and len(commits) < patches_n:
             add(10)
         elif seen == COMMIT:
             commits.append(seen)

@@ -1,5 +1,5 @@
 """Goal: the Python forms of filters, reads and transactions are right: tuples and other Python values, the with block,
-reads from several threads or tasks, and turns. The clients run in this process."""
+and reads from several threads or tasks. The clients run in this process."""
 
 import asyncio
 import enum
@@ -13,7 +13,6 @@ import pytest
 from test_python import run
 
 from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, Row, eq, gte, increment, is_in
-from coracle.turns import _Turn
 
 
 @pytest.fixture
@@ -186,42 +185,6 @@ def test_a_nested_transaction_gets_past_the_outer_turn(db, name):
     db[name].put("a", {"n": 0})
     db.transaction(outer)
     assert (seen, db[name].get("a")["n"]) == ([0, 10, 20], 21)
-
-
-def test_the_oldest_goes_first_and_an_unchanged_read_soon_holds_nobody_back():
-    async def main():
-        db, order = AsyncCoracle("unused:1"), []
-        cancelled, *turns = [_Turn(db) for _ in range(9)]
-        await turns[0].after_conflict("c/a", [], "c/a")
-        waiting = {7: asyncio.create_task(turns[7].give_way(["c/a"]))}
-        waiting |= {n: asyncio.create_task(turns[n].after_conflict("c/a", [], "c/a")) for n in (6, 2, 4, 1, 5, 3)}
-        with pytest.raises(asyncio.TimeoutError), cancelled:
-            await asyncio.wait_for(cancelled.give_way(["c/a"]), 0.001)
-        with _Turn(db) as other:
-            assert not await other.give_way(["c/b"])
-        for turn, etag in zip(turns, "xyzzzzzz"):
-            with turn:
-                turn.succeed({"c/a": etag})
-            await asyncio.sleep(0)
-            order.append([n for n in sorted(waiting) if waiting[n].done() and waiting.pop(n)])
-        assert order == [[1], [2], [3], [4, 5], [6, 7], [], [], []] and not turns[0]._all.lines
-
-    run(main())
-
-
-@pytest.mark.parametrize("written, pauses", [("c/a", False), ("c/other", True)])
-def test_only_a_conflict_with_another_clients_commit_causes_a_pause(monkeypatch, written, pauses):
-    async def main():
-        db = AsyncCoracle("unused:1")
-        with _Turn(db) as turn:
-            for _ in range(2):
-                _Turn(db).succeed({}, [written])
-                await turn.after_conflict("c/a", [], "c/a")
-
-    draws = []
-    monkeypatch.setattr("random.random", lambda: draws.append(1) or 0)  # It decides on each pause.
-    run(main())
-    assert bool(draws) == pauses
 
 
 @pytest.mark.parametrize("id", ["id", "/id", '"id"', '"/id"'])

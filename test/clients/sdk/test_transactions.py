@@ -91,7 +91,7 @@ def test_the_function_sees_no_mixed_state(connect, cluster, proxy, name):
         assert end(client, **ending) == {"run": run}
     assert [client.tx("get", name, id)["n"] for id in "ab"] == [58, 42]
     assert end(client, fail="Too little.")["message"] == "Too little."
-    assert set(proxy.seen) == {"POST /v1/reads"}  # so the right to read is enough
+    assert {line.partition("?")[0] for line in proxy.seen} == {"POST /v1/reads"}  # so the right to read is enough
 
 
 def test_only_a_changed_read_repeats_the_function(connect, cluster, name):
