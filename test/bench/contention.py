@@ -103,6 +103,7 @@ if __name__ == "__main__":
     tpcc = parser.add_argument_group("TPC-C")
     tpcc.add_argument("--warehouses", type=int, default=2, help="(2)")
     tpcc.add_argument("--scale", type=float, default=0.1, help="of the items and customers (0.1)")
+    tpcc.add_argument("--warm-up", type=int, help="transactions of each client (a sixth of --transactions)")
     tpcc.add_argument("--only", default="", help="a regular expression for rows, such as plain")
     tpcc.add_argument("--kill", action="store_true", help="kill the leader of three nodes nine times in each row")
     tpcc.add_argument("--old", type=os.path.abspath, metavar="PROGRAM", help="one of three nodes runs this program")

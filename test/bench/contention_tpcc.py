@@ -3,9 +3,10 @@
 There are no think times or screens, so these are no TPC-C results. Each row has new servers and new data. Each client
 is a process of its own.
 
-There are two warehouses, and a tenth of the items and customers. Each client first warms up with a sixth as many
-transactions as the row measures. PostgreSQL uses typed tables, prepared statements and row locks. Each rate is
-compared with PostgreSQL's for as many callers and clients, at the same distance. The parts of a row's name mean:
+There are two warehouses, and a tenth of the items and customers. Each client first warms up; Node.js needs some
+thousand transactions in each process to reach its full speed. PostgreSQL uses typed tables, prepared statements and
+row locks. Each rate is compared with PostgreSQL's for as many callers and clients, at the same distance. The parts of a
+row's name mean:
 
 - `plain`: the transactions read whole documents.
 - `fields`: the transactions read warehouses, districts and customers with `onlyFields`.
@@ -110,7 +111,7 @@ def kill_leader(cluster: Cluster) -> None:
 
 def run_row(make_cluster: ClusterMaker, row: Row, options: argparse.Namespace) -> Outcome:
     settings = row._asdict() | {
-        "transactions": options.transactions, "warmUp": row.clients * options.transactions // 6,
+        "transactions": options.transactions, "warmUp": row.clients * (options.warm_up or options.transactions // 6),
         "warehouses": options.warehouses, "kill": options.kill,
         "items": round(100_000 * options.scale), "customers": 30 * round(100 * options.scale),
     }
