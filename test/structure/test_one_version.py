@@ -12,7 +12,7 @@ FOLDERS = [ROOT / "sdk", ROOT / "src/web/console"]
 
 PEERS = "(?:node|leader|follower|cluster|release)s?"
 MENTION = re.compile(
-    r"(?<![\d.])0\.\d+\.\d+(?!\.?\d)"  # but no address, such as 127.0.0.1
+    r"(?<![\d.])0\.[1-9]\d*\.\d+(?!\.?\d)"  # but no address, such as 127.0.0.1, and not SQLModel's 0.0.37
     r"|\b(?:version|release|coracle|nodes? (?:of|before)|leader of) 0\.\d+"
     rf"|\b(?:older|newer|upgraded?) (?:all )?{PEERS}\b|\bold (?:node|release)s?\b|\b{PEERS} (?:is|are|may be) too old"
     r"|\bprotocol[ _]version|\bcoracle-protocol",
