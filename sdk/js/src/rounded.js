@@ -42,29 +42,50 @@ function partsWithPaths(value, path) {
   return Object.entries(value).map(([name, part]) => [name, part, `${path}/${Array.isArray(value) ? '*' : name}`]);
 }
 
-/** Returns the given value, with the stored digits of each number that is their rounded form.
- *  @param {unknown} stored @param {unknown} given parsed JSON, which is changed in place */
+/** Tells whether a read shows the stored value as the given one. @param {any} stored @param {any} given
+ *  @returns {boolean} */
+function readsAs(stored, given) {
+  if (stored instanceof ExactNumber) return +stored === +given;
+  const parts = partsWithPaths(given, '');
+  return parts.length === 0 ? stored === given : parts.every(([name, part]) => readsAs(childOf(stored, name), part));
+}
+
+/** Returns the given value, with the stored digits of each number that is their rounded form. Throws if that may stand
+ *  for several stored numbers. @param {unknown} stored @param {unknown} given parsed JSON, which is changed in place */
 export function withStoredDigits(stored, given) {
-  /** An element may have moved, so the numbers are also found by their path and value. */
-  const exact = new Map();
+  /** An element may have moved, so the stored numbers are found by their path and rounded value, and then their text.
+   *  @type {Map<string, Map<string, unknown>>} */
+  const numbers = new Map();
   /** @param {unknown} value @param {string} path */
   function collect(value, path) {
-    if (value instanceof ExactNumber) exact.set(`${path}=${+value}`, value);
+    if (typeof value === 'number' || value instanceof ExactNumber) {
+      const key = `${path}=${+value}`;
+      numbers.set(key, (numbers.get(key) ?? new Map()).set(`${value}`, value));
+    }
     for (const [, part, inner] of partsWithPaths(value, path)) collect(part, inner);
   }
 
-  /** @param {unknown} old the stored value at the same position @param {any} value @param {string} path */
+  /** @param {unknown} old the stored value at the same position, unless its element has changed
+   *  @param {any} value @param {string} path */
   function restore(old, value, path) {
     if (typeof value === 'number') {
-      const isUnchanged = old === value || (old instanceof ExactNumber && +old === value);
-      return isUnchanged ? old : exact.get(`${path}=${value}`) ?? value;
+      if (readsAs(old, value)) return old;
+      const [number = value, other] = numbers.get(`${path}=${value}`)?.values() ?? [];
+      if (other === undefined) return number;
+      throw new TypeError(
+        `Several stored numbers at "${path}" are read as ${value}, so the write cannot tell which one a changed or ` +
+          'moved element has. Nothing was written. Patch the element by its position, or leave out the model.',
+      );
     }
+    const isResized = Array.isArray(value) && !(Array.isArray(old) && old.length === value.length);
     for (const [name, part, inner] of partsWithPaths(value, path)) {
-      setField(value, name, restore(childOf(old, name), part, inner));
+      const isOther = isResized || (Array.isArray(value) && !readsAs(childOf(old, name), part));
+      setField(value, name, restore(isOther ? undefined : childOf(old, name), part, inner));
     }
     return value;
   }
 
+  if (!hasExactNumber(stored)) return given;
   collect(stored, '');
-  return exact.size > 0 ? restore(stored, given, '') : given;
+  return restore(stored, given, '');
 }

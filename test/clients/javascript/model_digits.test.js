@@ -67,3 +67,17 @@ test("only a rounded number makes a plain model's put read first, and the put st
   assert.equal(mock.calls.map((call) => call.arguments[0]).join(' '), 'GET PUT GET PUT PUT');
   assert.deepEqual(await db.collection('sums').list().toArray(), [{ id: 'a', sum: 7.5 }, { id: 'b', sum: 100.4 }]);
 });
+
+test('digits do not go to another element that is read as the same number', async () => {
+  const db = new Coracle(cluster.leader.url);
+  const model = z.object({ lines: z.array(z.object({ key: z.string(), sum: z.number() })), n: z.int().optional() });
+  const [items, raw] = [db.collection('alike', { model }), db.collection('alike')];
+  const body = `{"lines":[{"key":"a","sum":100.4},{"key":"b","sum":${SUM}}]}`;
+  await ask(cluster.leader, 'PUT', '/v1/collections/alike/a', { body });
+  for (const change of [(lines) => lines.reverse(), (lines) => lines.slice(1)]) {
+    await assert.rejects(items.update('a', ({ lines }) => ({ lines: change(lines) })), /Several stored numbers/);
+  }
+  await items.update('a', (old) => ({ ...old, n: 1 }));
+  await items.patch('a', { lines: { 1: { key: 'c' } } });
+  assert.deepEqual((await raw.get('a')).lines.map(({ key, sum }) => `${key} ${sum}`), ['a 100.4', `c ${SUM}`]);
+});
