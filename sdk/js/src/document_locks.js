@@ -191,7 +191,7 @@ export class DocumentLocks {
     this.#wasGranted = reply.locked;
     this.#mayHold ||= reply.locked;
     this.#runBegan += now() - began;
-    if (reply.locked) this.#deadline += now() - began;
+    this.#deadline += now() - began;
     if (this.#hasLeft) this.leave(); // The function has not awaited this read.
     return reply;
   }

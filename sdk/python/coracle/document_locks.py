@@ -123,9 +123,8 @@ class _DocumentLocks:
         waited_seconds = time.monotonic() - began
         self._ticket, self._was_granted = reply.body["lock"], reply.body["locked"]
         self._run_began += waited_seconds
-        if self._was_granted:
-            self._may_hold = True
-            self._deadline += waited_seconds
+        self._deadline += waited_seconds
+        self._may_hold = self._may_hold or self._was_granted
         if self._has_left:  # The function has not awaited this read.
             self._leave()
         return reply.body

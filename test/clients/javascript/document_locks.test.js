@@ -106,3 +106,17 @@ test('transactions with locks may nest, wait for each other, or be aborted', asy
   });
   assert.equal((await db.collection('waits').get('a')).n, 9);
 });
+
+test('a wait that ends without the locks does not count towards retrySeconds', async () => {
+  const db = connect({ retrySeconds: 4.5 });
+  const holding = { body: { exclusive: ['held/a'], reads: [] } };
+  const { lock } = (await db.request('POST', '/v1/reads?lock=new&lock_ms=10000', holding)).body;
+  let runs = 0;
+  await db.transaction(async (tx) => {
+    await tx.get('held', 'a');
+    tx.put('held', 'a', { runs: ++runs });
+    if (runs < 3) await db.collection('held').put('a', { other: runs });
+    if (runs === 2) await db.request('POST', `/v1/reads?lock=${lock}`, { body: { reads: [] } });
+  });
+  assert.equal((await db.collection('held').get('a')).runs, 3);
+});

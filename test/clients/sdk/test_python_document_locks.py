@@ -104,3 +104,21 @@ def test_transactions_with_locks_may_nest_or_wait_for_each_other(cluster: Any, n
         add_one(add_one)
         list(threads.map(add_one, 2 * [threading.Barrier(2).wait]))
         assert db[name].get("a") == {"id": "a", "n": 5}
+
+
+def test_a_wait_that_ends_without_the_locks_does_not_count_towards_retry_seconds(cluster: Any, name: str) -> None:
+    runs = []
+
+    def build(tx: Transaction) -> None:
+        runs.append(tx.get(name, "a"))
+        tx.put(name, "a", {"runs": len(runs)})
+        if len(runs) < 3:
+            db[name].put("a", {"other": len(runs)})
+        if len(runs) == 2:
+            db.request("POST", f"/v1/reads?lock={lock}", {"reads": []})
+
+    with Coracle(cluster.leader.url, retry_seconds=4.5) as db:
+        holding = {"exclusive": [f"{name}/a"], "reads": []}
+        lock = db.request("POST", "/v1/reads?lock=new&lock_ms=10000", holding).body["lock"]
+        db.transaction(build)
+        assert db[name].get("a")["runs"] == 3
