@@ -19,12 +19,12 @@ import { backoffMs, now, pause } from './time.js';
 /** What the transactions of one client share: when each kind of read and each path last conflicted, and the habits.
  *  @typedef {{conflictedAt: Map<string, number>, habits: Map<string, Habit>}} History */
 
-const RECENT_CONFLICT_MS = 60_000;
+const RECENT_CONFLICT_MS = 60_000; // as in the Python client
 const HISTORY_MAX = 1024;
 const LOCK_MS = 1000; // Locks last this long, plus twice the time of the last run.
-const LOCK_MS_MAX = 10_000;
+const LOCK_MS_MAX = 10_000; // the node's limit for lock_ms
 const WAIT_SECONDS = 5; // After this time, the leader answers without the locks.
-const LOCKS_MAX = 256;
+const LOCKS_MAX = 256; // the node's limit for one transaction
 const NAME_LENGTH_MAX = 1000;
 const CONFLICTS_FOR_COLLECTION = 3;
 const BY_IDS = 'id:in=';

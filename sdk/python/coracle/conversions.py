@@ -97,14 +97,7 @@ class _Conversion:
 
 def _require_strict_types(model: Any, document: Any, old: Any, dump: Any, *, path: _Path = ()) -> None:
     """A read is never strict, since JSON has no dates. But a strict field must not take "5" for an integer. All values
-    are JSON. An error counts only if neither the stored document has it, nor the dump of the new one's read."""
-    def errors_of(value: Any) -> list[tuple[_Path, object]]:
-        try:
-            _strict_adapter(cls).validate_json(json.dumps(_as_input(_layout_of(cls), value), default=float))
-        except sys.modules["pydantic"].ValidationError as error:
-            return [(each["loc"], repr(each["input"])) for each in error.errors()]
-        return []
-
+    are JSON, and `dump` is that of a read of `document`."""
     cls = _place_at(model, path).only_type()
     if not (_is_model(cls) and hasattr(cls, "__pydantic_validator__")):  # A dataclass may hold pydantic's classes.
         steps = document if isinstance(document, dict) else range(len(document)) if isinstance(document, list) else ()
@@ -113,13 +106,28 @@ def _require_strict_types(model: Any, document: Any, old: Any, dump: Any, *, pat
             _require_strict_types(model, *parts, path=(*path, step))
         return
 
-    errors = [_attempt(errors_of, each) for each in (document, old, dump)]
-    new, *known = ([] if each is _ABSENT else each for each in errors)
-    for place, _ in (error for error in new if error not in known[0] and error not in known[1]):
-        raise ValueError(
-            f'The field "{".".join(map(str, (*path, *place)))}" of {model.__name__} is strict, and has got a value of '
-            "another type, so nothing was written. Convert it to the field's type first."
-        )
+    # The write has not caused an error that the stored document has too, or that the model's own dump would have.
+    excused = [*_strict_errors(cls, old), *_strict_errors(cls, dump)]
+    for place, value in _strict_errors(cls, document):
+        if (place, value) not in excused:
+            raise ValueError(
+                f'The field "{".".join(map(str, (*path, *place)))}" of {model.__name__} is strict, and has got a value '
+                "of another type, so nothing was written. Convert it to the field's type first."
+            )
+
+
+def _strict_errors(cls: Any, value: Any) -> list[tuple[_Path, str]]:
+    """Returns the place and the value of each error that pydantic finds in the JSON."""
+    def validate() -> list[tuple[_Path, str]]:
+        try:
+            _strict_adapter(cls).validate_json(json.dumps(_as_input(_layout_of(cls), value), default=float))
+        except sys.modules["pydantic"].ValidationError as error:
+            return [(each["loc"], repr(each["input"])) for each in error.errors()]
+        return []
+
+    # The value may be absent, and a validator may raise anything.
+    errors: list[tuple[_Path, str]] = _attempt(validate)
+    return [] if errors is _ABSENT else errors
 
 
 @functools.lru_cache(maxsize=1024)

@@ -79,12 +79,15 @@ class _TableRules:
             schema["anyOf"] = [{"type": "string", "format": "date-time"}, {"type": "null"}]
             schema["x-timestamp"] = event
         is_timestamp = "x-timestamp" in schema
+        # A check that only warns must not fail the call, whatever the program's code raises.
         if (problems := _attempt(lambda: list(_problems_of_field(field, schema)))) is not _ABSENT:
             for problem in problems:
                 self._warn(field, problem)
 
         if not is_timestamp and "default" not in schema and _is_filled_by_sql(field.owner, field.name):
             self._refuse(field, f"is set by SQL, which Coracle does not run. {_advice_for_sql(field)}")
+
+        # A table fills a missing field with its default, or with null. refusals() explains the danger.
         is_filled = field.default is not _ABSENT or field.factory is not None or _names_null(schema)
         is_behind_validator = field.name in _layout_of(self._model).names_behind_raw_validators
         if is_filled and is_behind_validator and not is_timestamp and "default" not in schema:

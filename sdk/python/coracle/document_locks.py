@@ -22,12 +22,12 @@ from .errors import CoracleError, Document
 from .matches import _fetch_reads
 from .values import _Encoded, _stringify
 
-_RECENT_SECONDS = 60
+_RECENT_SECONDS = 60  # With 10, a lone client forgot its conflicts too soon, and lost a tenth in TPC-C.
 _HISTORY_MAX = 1024
 _LOCK_SECONDS = 1  # Locks last this long, plus twice the time of the last run.
-_LOCK_SECONDS_MAX = 10
+_LOCK_SECONDS_MAX = 10  # the node's limit for lock_ms
 _LOCK_WAIT_SECONDS = 5  # After this time, the leader answers without the locks.
-_LOCKS_MAX = 256
+_LOCKS_MAX = 256  # the node's limit for one transaction
 _LOCK_NAME_LENGTH_MAX = 1000
 _CONFLICTS_FOR_COLLECTION = 3
 _BY_IDS = "id:in="

@@ -53,8 +53,8 @@ class _Edit:
         shown: Callable[[Document], Any], through_json: _ThroughJson,
     ) -> None:
         self.model, self.stored, self.before, self.after, self.shown = model, stored, before, after, shown
-        as_json = through_json([stored, before.dump, after.dump, document])
-        self.old, self.read, self.given, self._result = as_json
+        # Values are compared as JSON. `stored` keeps the exact ones, which go back into the document.
+        self.old, self.read, self.given, self._result = through_json([stored, before.dump, after.dump, document])
 
         old_paths = {id(each): path for path, each in before.elements.items() if each != ()}  # () is shared.
         self._same_objects = {at: old_paths[id(each)] for at, each in after.elements.items() if id(each) in old_paths}
@@ -70,6 +70,7 @@ class _Edit:
         return any(path[:end] in self._untouched for end in range(len(path) + 1))
 
     def _follow(self, value: Any, path: _Path, old: _Path | None) -> None:
+        """Notes the origins of a given value and its parts. `old` is the origin that its holder suggests."""
         if path in self._same_objects:
             old = self._same_objects[path]
         elif old and isinstance(value, dict) and self._equals_another(value, old):
@@ -79,6 +80,8 @@ class _Edit:
         if stays and _value_at(self._result, path) == _value_at(self.old, path):
             self._untouched.add(path)
             return
+
+        # In an array that a read sorts or filters, a position that was read is not the stored one.
         if old is not None and not all(self.keeps_order(old[:i]) for i, at in enumerate(old) if isinstance(at, int)):
             old = None
         if old is not None:
@@ -114,6 +117,7 @@ class _Edit:
         for at in (at for at in same if same[at] is None):
             news[repr(elements[at])].append(at)
 
+        # Equal elements can be paired in their order, unless some have gone or come between them.
         is_appended = elements[:len(stored)] in (stored, read)
         certain = [text for text in news if is_appended or len(news[text]) == len(olds[text])]
         return {at: origin for text in certain for at, origin in zip(news[text], olds[text])}

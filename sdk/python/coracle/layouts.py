@@ -274,7 +274,9 @@ def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
         for name, field in cls.__fields__.items():
             inputs: list[_Path] = [(field.alias,), (name,)] if by_name else [(field.alias,)]
             inner, is_excluded = _layout_of_old_field(field, known), getattr(field.field_info, "exclude", None) is True
-            layout.fields.append(_Field(name, field.alias, inputs, inner, None, is_excluded, True, field.required))
+            layout.fields.append(
+                _Field(name, field.alias, inputs, inner, is_excluded=is_excluded, is_required=field.required)
+            )
         layout.extra = cls.__config__.extra
         has_init = _has_own_init(cls)
         if has_init or cls.__pre_root_validators__ or cls.__post_root_validators__:
@@ -291,7 +293,8 @@ def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
         hints = _known_hints(cls)
         for field in dataclasses.fields(cls):
             name, inner = field.name, _layout_of_hint(hints.get(field.name), known)
-            is_required = field.init and field.default is field.default_factory is dataclasses.MISSING
+            has_default = field.default is not dataclasses.MISSING or field.default_factory is not dataclasses.MISSING
+            is_required = field.init and not has_default
             layout.fields.append(_Field(name, name, [(name,)], inner, is_argument=field.init, is_required=is_required))
         layout.kind = "dataclass"
         is_validated = _pydantic_of(cls) is not None

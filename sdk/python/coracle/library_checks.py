@@ -49,14 +49,18 @@ def _require_supported_library(cls: Any, describe: _Describe) -> None:
 
 @functools.cache
 def _misunderstood_feature(pydantic: Any, sqlmodel: Any, describe: _Describe) -> str | None:
-    def first_miss() -> str | None:
-        findings = _sqlmodel_findings(sqlmodel) if sqlmodel else _pydantic_findings(pydantic, describe)
-        return next((feature for feature, is_understood in findings if not is_understood), None)
+    """`sqlmodel` is None unless the model is one of its tables, which needs both libraries."""
+    if not sqlmodel:
+        return _first_miss(_pydantic_findings(pydantic, describe), "fields")
+    of_pydantic = _misunderstood_feature(pydantic, None, describe)
+    return of_pydantic or _first_miss(_sqlmodel_findings(sqlmodel), "relationships")
 
-    miss = (sqlmodel and _misunderstood_feature(pydantic, None, describe)) or _attempt(first_miss)
-    if miss is _ABSENT:  # An attribute is missing.
-        return "relationships" if sqlmodel else "fields"
-    return cast(Optional[str], miss)
+
+def _first_miss(findings: _Findings, after_error: str) -> str | None:
+    """A finding raises if the library lacks an attribute. `after_error` then names the feature."""
+    misses = (feature for feature, is_understood in findings if not is_understood)
+    miss = _attempt(next, misses, None)
+    return after_error if miss is _ABSENT else cast(Optional[str], miss)
 
 
 def _pydantic_findings(pydantic: Any, describe: _Describe) -> _Findings:

@@ -416,16 +416,7 @@ class _StoredDocument:
                 return _place_at(self._model, path).only_type() is Decimal
             return _rule_path(self._model, path) in text_fields
 
-        has_masks = self._rules.masked and self._layout.alters_values
-        if has_masks and old and type(instance) is self._model:
-            _refuse_masked_assignments(self._rules)
-        if old and (has_masks or any(len(path) > 1 for path in self._before.unknown)):
-            after = _InstanceState(instance, given, self._before.unknown)
-            edit = _Edit(self._model, old, self._before, after, document, self._shown, self._json)
-            document = _with_unknown_fields(edit, document)
-            document = _with_masked_values(self._rules, edit, document) if has_masks else document
-        if has_masks:
-            _refuse_new_masks(self._rules, old, document, self._shown)
+        document = self._with_unshown_values(old, document, given, instance)
         if self._rules.derived:
             document = _with_derived(self._rules, document, self._read_or_explain, self._dump, self._json)
 
@@ -444,12 +435,35 @@ class _StoredDocument:
         complete = self._with_defaults(document, dump, fills_none)
         if compares:
             shown = self._json(dump if complete == document else self._dump(self._read_or_explain(complete)))
-            # A validator may take a missing field for an old format, which the stored default would hide.
-            for path in _altered_paths(self._model, self._json(dump), shown) if complete != document else ():
-                if not self._rules.has_rule(path):
-                    raise self._needs_rule(path)
+            if complete != document:
+                self._require_harmless_defaults(self._json(dump), shown)
             self._require_rules(self._json(old), self._json(complete), self._json(given), shown, gives)
         return complete
+
+    def _with_unshown_values(self, old: Document, document: Document, given: Document, instance: object) -> Document:
+        """Gives the document the stored values that no instance shows: unknown fields, and those behind masks."""
+        has_masks = self._rules.masked and self._layout.alters_values
+        if has_masks and old and type(instance) is self._model:
+            _refuse_masked_assignments(self._rules)
+
+        # The unknown fields of the document itself have stayed, since only nested objects can move.
+        if old and (has_masks or any(len(path) > 1 for path in self._before.unknown)):
+            after = _InstanceState(instance, given, self._before.unknown)
+            edit = _Edit(self._model, old, self._before, after, document, self._shown, self._json)
+            document = _with_unknown_fields(edit, document)
+            if has_masks:
+                document = _with_masked_values(self._rules, edit, document)
+
+        if has_masks:
+            _refuse_new_masks(self._rules, old, document, self._shown)
+        return document
+
+    def _require_harmless_defaults(self, without: Document, shown: Document) -> None:
+        """Takes the reads of a document without and with its defaults. A validator may take a missing field for an old
+        format, which the stored default would hide."""
+        for path in _altered_paths(self._model, without, shown):
+            if not self._rules.has_rule(path):
+                raise self._needs_rule(path)
 
     def _read_or_explain(self, document: Document) -> Any:
         """An unreadable document would make every list of the collection fail. The error stays the model's own, since
