@@ -2,6 +2,8 @@
  * `loader` reads and stores the documents.
  *
  *     import.c       the command
+ *     options.c      its options
+ *     file_check.c   settles how the file is read, and where its ids come from
  *     key_choice.c   finds the index that --by names, or proposes one
  *     dump_advice.c  says how to load a dump of SQL statements
  *     report.c       prints the result */
@@ -29,6 +31,7 @@ struct import_options {
   const char *tables, *booleans, *allow_duplicates;
   bool uuid_hyphens, dry_run;
   bool keep_timestamps;
+  bool prune;
   bool yes;
   const char *file;
 };
@@ -64,6 +67,17 @@ struct import {
   unsigned wrappers;                  /* the kinds that import_find_wrappers() has found */
   struct bytes reasons;               /* owned; the first lines that were not taken */
 };
+
+/* ---- file_check.c ---- */
+
+/* These two return false once they have printed the reason, or the user has given no answer. The second also
+ * finds the collection. */
+bool import_open_file(struct import *);
+bool import_check_file(struct import *);
+/* Prints the reason behind the file's name, and returns false. */
+bool import_refuse_file(const struct import *, const char *why);
+/* Returns true, or prints why the file could not be read to its end. */
+bool import_check_file_was_read(const struct import *);
 
 /* ---- key_choice.c ---- */
 

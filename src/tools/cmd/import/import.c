@@ -2,612 +2,18 @@
 #include "cmd/import/command.h"
 
 #include "cmd/commands.h"
-#include "cmd/csv_options.h"
-#include "cmd/help/texts.h"
 #include "cmd/sqlite/sqlite.h"
 #include "csv/id_copy.h"
-#include "loader/stored_documents.h"
 #include "requests/undo_offer.h"
-#include "store/counters.h"
 #include "terminal/clock.h"
 #include "terminal/question.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 enum { PROGRESS_AFTER_MS = 300 };
-
-/* ---- Options ---- */
-
-static const char *refuse_collection(const void *field) {
-  const char *name = *(const char *const *)field;
-  return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ? "is not a valid collection name" : NULL;
-}
-
-static const char *refuse_first_id(const void *field) {
-  const char *id = *(const char *const *)field;
-  uint64_t ms;
-  if (serial_number(slice_of(id)) != 0) return NULL;
-  return ulid_read_ms(id, strlen(id), &ms)
-             ? NULL
-             : "is not a 26-character id printed by an earlier import, nor a serial id";
-}
-
-/* Returns false, and appends the reason, if options contradict each other. */
-static bool check_options(const void *values, struct bytes *why) {
-  const struct import_options *options = values;
-  /* Only an object that --documents names has keys. They become the ids without --keys. */
-  if (options->keys != NULL && (options->documents == NULL || strcmp(options->keys, "id") == 0)) {
-    bytes_append_string(why, "--keys needs --documents, and a field other than id");
-    return false;
-  }
-  if (options->by != NULL && options->existing == IMPORT_FAIL) {
-    bytes_append_string(why, "--by needs --existing=merge or --existing=replace");
-    return false;
-  }
-  if (options->by != NULL && (options->new_ids || options->first_id != NULL)) {
-    bytes_append_string(why,
-                        "with --by, new documents get their ids anyway. Leave out --new-ids and --first-id");
-    return false;
-  }
-  if (options->existing == IMPORT_MERGE && (options->new_ids || options->first_id != NULL)) {
-    bytes_append_string(why, "--existing=merge finds documents by their ids, so it cannot be combined with "
-                             "--new-ids or --first-id");
-    return false;
-  }
-  return sqlite_check_timezones(options->csv.timezone, why);
-}
-
-static const struct option OPTIONS[] = {
-    CLIENT_OPTIONS(struct import_options),
-    {
-        NAME_OPTION("collection", "NAME", offsetof(struct import_options, collection)),
-        .initial_help = "the name of the imported file, without its extension",
-        .max = COLLECTION_BYTES_MAX,
-        .refuse = refuse_collection,
-        .help = "The collection to import into.",
-    },
-    {
-        CHOICE_OPTION("existing", offsetof(struct import_options, existing)),
-        .choices = "fail|replace|merge",
-        .initial = "fail",
-        .help = "What to do with a document whose id already exists: reject it (fail), replace the existing "
-                "document, or merge its fields into the existing document.",
-    },
-    {
-        TEXT_OPTION("id", "COLUMN", offsetof(struct import_options, csv.id)),
-        .initial_help = "the column or field named id, or else the column named ID",
-        .max = 1024,
-        .help = "The column or JSON field that holds the document ids. With "
-                "stable ids, importing the file again creates no duplicates.",
-    },
-    {
-        TEXT_OPTION("by", "COLUMN,...", offsetof(struct import_options, by)),
-        .initial_help = "documents are found by their ids",
-        .max = 4096,
-        .has_no_variable = true,
-        .help =
-            "With --existing=merge or replace: find each document by these columns or JSON fields, such as "
-            "an e-mail address. They need a unique index, except for id. Rows that find no document are "
-            "added, and rows that would change nothing are not written.",
-    },
-    {
-        CHOICE_OPTION("near-keys", offsetof(struct import_options, csv.near_keys)),
-        .last_counts = true,
-        .choices = CSV_NEAR_KEYS,
-        .initial = "refuse",
-        .help =
-            "What to do with a row of CSV whose id or key nearly matches a stored one, as 417 matches 00417: "
-            "reject it, or allow it as a new document. With allow, an import need not read all stored keys.",
-    },
-    {
-        FLAG_OPTION("keep-timestamps", offsetof(struct import_options, keep_timestamps)),
-        .has_no_variable = true,
-        .help =
-            "Store the file's 'updated' timestamps also in the documents that the import changes. Without "
-            "it, a table gives them the current time.",
-    },
-    {
-        FLAG_OPTION("new-ids", offsetof(struct import_options, new_ids)),
-        .help = "Generate ids for documents that have none. Importing the file again then stores them twice. "
-                "A table with serial ids needs no option for that.",
-    },
-    {
-        TEXT_OPTION("first-id", "ID", offsetof(struct import_options, first_id)),
-        .initial_help = "a new id based on the current time, or the next serial id",
-        .max = 64,
-        .allowed = "an id printed by an earlier import",
-        .refuse = refuse_first_id,
-        .help = "Resume an interrupted import that generated ids. Pass the first generated id, which that "
-                "import printed, so that stored documents are not duplicated.",
-    },
-    {
-        TEXT_OPTION("documents", "FIELD", offsetof(struct import_options, documents)),
-        .last_counts = true,
-        .initial_help = "the documents are at the top level of the JSON file",
-        .max = 1024,
-        .help = "The field of a JSON file that contains the documents, such as features or hits/hits. A "
-                "single dot means the whole file. The field must be an array, or an object whose keys serve "
-                "as ids for documents without an id.",
-    },
-    {
-        TEXT_OPTION("keys", "FIELD", offsetof(struct import_options, keys)),
-        .initial_help = "none",
-        .max = 1024,
-        .help = "If --documents names an object: store each document's key in this new field.",
-    },
-    {
-        FLAG_OPTION("allow-empty", offsetof(struct import_options, allow_empty)),
-        .help =
-            "Accept an empty file or pipe, which otherwise counts as a failure of the command that wrote it.",
-    },
-    {
-        FLAG_OPTION("extended-json", offsetof(struct import_options, extended_json)),
-        .help = "Turn the wrappers that mongoexport writes, such as $oid, $date and $numberDecimal, into "
-                "plain strings and numbers. Use it with --id=_id.",
-    },
-    CSV_OPTIONS(struct import_options),
-    {
-        TEXT_OPTION("timezone", "ZONE", offsetof(struct import_options, csv.timezone)),
-        .initial_help = "asked for",
-        .max = 64 * 1024,
-        .is_list = true,
-        .help = "The zone of the file's times that have none: UTC, a name such as Europe/Berlin, or an "
-                "offset such as -05:00. It applies to the times of a table or a strict schema. "
-                "TABLE.COLUMN=ZONE gives one column of a SQLite database its own zone.",
-    },
-    {
-        CHOICE_OPTION("unix", offsetof(struct import_options, csv.unix_unit)),
-        .last_counts = true,
-        .choices = CSV_UNIX_UNITS,
-        .initial = "auto",
-        .help = "The unit of times that are numbers since 1970. With auto, they are taken only if their size "
-                "leaves no doubt.",
-    },
-    {
-        TEXT_OPTION("times", "COLUMN,...", offsetof(struct import_options, csv.times)),
-        .initial_help = "the times of a table or a strict schema",
-        .max = 64 * 1024,
-        .is_list = true,
-        .help =
-            "Columns or top-level JSON fields to store as times in UTC, although no schema declares them. "
-            "For a SQLite database, write TABLE.COLUMN.",
-    },
-    {
-        CHOICE_OPTION("dates", offsetof(struct import_options, csv.dates)),
-        .last_counts = true,
-        .choices = CSV_DATE_ORDERS,
-        .initial = "auto",
-        .help = "Whether a date such as 01/03/2026 begins with the day or the month. It applies to the dates "
-                "and times of a table or a strict schema. A date with dots always begins with the day.",
-    },
-    {
-        NUMBER_OPTION("century", "YEAR", offsetof(struct import_options, csv.century)),
-        .last_counts = true,
-        .initial_help = "asked for",
-        .min = CSV_CENTURY_MIN,
-        .max = CSV_CENTURY_MAX,
-        .help = "The first of the hundred years that a date with a two-digit year can mean. With 1930, "
-                "01.03.29 is in 2029, and 01.03.30 in 1930.",
-    },
-    {
-        TEXT_OPTION("tables", "TABLE,...", offsetof(struct import_options, tables)),
-        .initial_help = "all ordinary tables",
-        .max = 64 * 1024,
-        .has_no_variable = true,
-        .is_list = true,
-        .help = "The tables to import from a SQLite database. References to other tables are left behind. A "
-                "full-text table that is named here becomes an ordinary table.",
-    },
-    {
-        TEXT_OPTION("booleans", "TABLE.COLUMN,...", offsetof(struct import_options, booleans)),
-        .initial_help = "the columns that are declared as booleans",
-        .max = 64 * 1024,
-        .has_no_variable = true,
-        .is_list = true,
-        .help = "Further columns of a SQLite database whose 0 and 1 mean false and true.",
-    },
-    {
-        TEXT_OPTION("allow-duplicates", "TABLE.INDEX,...", offsetof(struct import_options, allow_duplicates)),
-        .initial_help = "a unique index that Coracle cannot enforce stops the import",
-        .max = 64 * 1024,
-        .has_no_variable = true,
-        .is_list = true,
-        .help = "The unique indexes of a SQLite database that may be lost, as the import names them.",
-    },
-    {
-        FLAG_OPTION("uuid-hyphens", offsetof(struct import_options, uuid_hyphens)),
-        .has_no_variable = true,
-        .help = "Give the UUIDs of a SQLite database hyphens, lower case and the format uuid. Django and "
-                "SQLAlchemy store them without hyphens, but Python's models look for them with.",
-    },
-    {
-        FLAG_OPTION("dry-run", offsetof(struct import_options, dry_run)),
-        .has_no_variable = true,
-        .help = "Say what the import would do, and change nothing.",
-    },
-    {
-        FLAG_OPTION("yes", offsetof(struct import_options, yes)),
-        .help = "Do not ask questions. Without a terminal the command never asks; pass the answers as "
-                "options instead.",
-    },
-};
-
-const struct option_command IMPORT_COMMAND = {
-    .name = "import",
-    .help = &IMPORT_HELP,
-    .summary = "Imports the documents of a file into a collection. FILE is CSV or TSV, JSON (an array of "
-               "documents, or one document) or NDJSON (one document per line); - is standard input. Existing "
-               "documents stay unchanged by default, so an interrupted import can be repeated. Rejected "
-               "documents are written to a new file next to FILE, which you can correct and import. Exit "
-               "status: 0 if all documents are stored, otherwise 1. FILE may also be a SQLite database, "
-               "whose tables then move whole.",
-    .notes =
-        (const char *const[]){
-            "Each table of a SQLite database becomes a table, with its types, defaults, "
-            "indexes and references. The command first shows its plan, with all that it "
-            "converts or leaves behind. It never writes to the database, and stops if a "
-            "collection holds other data. Beside the options for the connection and the "
-            "output, only --tables, --booleans, --times, --text, --numbers, --timezone, "
-            "--allow-duplicates, --uuid-hyphens, --dry-run and --yes apply. --text=TABLE.COLUMN and "
-            "--numbers=TABLE.COLUMN keep a column's values as they are.",
-            NULL},
-    OPTION_TABLE(OPTIONS),
-    .argument = "FILE",
-    .argument_offset = offsetof(struct import_options, file),
-    .takes_dash = true,
-    .check = check_options,
-};
-
-/* ---- The import ---- */
-
-static void tell_about_file(const struct import *import, const char *text) {
-  struct bytes name = {0};
-  terminal_show(slice_of(strcmp(import->options.file, "-") == 0 ? "standard input" : import->options.file),
-                SIZE_MAX, &name);
-  fprintf(stderr, "coracle import: %s: %s\n", bytes_text(&name), text);
-  bytes_close(&name);
-}
-
-static bool refuse_file(const struct import *import, const char *why) {
-  tell_about_file(import, why);
-  return false;
-}
-
-/* Returns true, or prints why the file could not be read to its end. */
-static bool check_file_was_read(const struct import *import) {
-  if (!text_file_has_failed(&import->source.file)) return true;
-  struct bytes why = {0};
-  text_file_explain(&import->source.file, TEXT_FILE_OPTION, &why);
-  tell_about_file(import, bytes_text(&why));
-  bytes_close(&why);
-  return false;
-}
-
-/* True for a valid collection name. "." and ".." are none, since a URL would take them for folders. */
-static bool is_collection_name(struct slice name) {
-  static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.";
-  for (size_t i = 0; i < name.n; i++)
-    if (memchr(allowed, name.at[i], sizeof allowed - 1) == NULL) return false;
-  return name.n > 0 && name.n <= COLLECTION_BYTES_MAX && !slice_is(name, ".") && !slice_is(name, "..");
-}
-
-/* A pipe may take long to fill the first read, and a table may rename a field meanwhile. So this notes the
- * revision at the pipe's first byte. Until then, the producer may still declare the schema. A failure is
- * ignored, since find_target() asks again. */
-static void note_revision_of_pipe(struct import *import) {
-  const char *collection = import->options.collection;
-  if (import->source.is_regular || collection == NULL || !is_collection_name(slice_of(collection))) return;
-  import_wait_for_input(&import->source);
-  import->target.collection = collection;
-  if (!import_find_cluster(&import->target)) import->client.error[0] = '\0';
-}
-
-static bool open_file(struct import *import) {
-  struct bytes why = {0};
-  bool is_open = import_open(&import->source, import->options.file, &import->reading, &why);
-  if (is_open) {
-    note_revision_of_pipe(import);
-    is_open = import_detect_form(&import->source, &why) && !import_advise_on_sql_dump(import, &why);
-  }
-  if (!is_open) refuse_file(import, bytes_text(&why));
-  bytes_close(&why);
-  return is_open;
-}
-
-/* Takes over the answers that choose ids or keys, which concern more than the reading of the file. */
-static void adopt_answers(struct import *import) {
-  struct csv_options *reading = &import->reading.csv;
-  import->options.csv.id = reading->id = csv_id_option(reading);
-  import->options.by = reading->by;
-  if (reading->new_ids && import->options.first_id == NULL) import->options.new_ids = true;
-}
-
-/* Checks a CSV file, and compares it with the stored documents. Returns false, and prints the reason, if
- * those cannot be read. The file may still have questions. */
-static bool check_and_compare_csv(struct import *import) {
-  struct bytes ignored = {0};
-  adopt_answers(import);
-  import_check_csv(&import->source, &ignored);
-  bytes_close(&ignored);
-
-  bool is_compared = import->options.by == NULL || import_find_key(import);
-  const struct import_key *key = import->key.paths.n > 0 ? &import->key : NULL;
-  if (is_compared) is_compared = import_compare_with_stored(&import->source, &import->target, key);
-  if (!is_compared) client_print_error(&import->client);
-  return is_compared;
-}
-
-/* Checks a CSV file. At a terminal it asks the file's questions, and checks again with the answers. Returns
- * false, and prints the questions, if any but optional ones stay open. */
-static bool check_csv(struct import *import) {
-  const struct csv *csv = &import->source.csv;
-  do
-    if (!check_and_compare_csv(import)) return false;
-  while (import->is_interactive && import_ask_reading(csv, &import->reading));
-  if (csv->questions_n == 0) return true;
-
-  struct bytes why = {0};
-  csv_explain(csv, &why);
-  refuse_file(import, bytes_text(&why));
-  bytes_close(&why);
-  return false;
-}
-
-/* Likewise for JSON, which can only have questions about the options. */
-static bool convert_json(struct import *import) {
-  struct bytes why = {0};
-  bool is_clear;
-  do {
-    why.n = 0;
-    adopt_answers(import);
-    is_clear = import_convert_json(&import->source, &why);
-  } while (!is_clear && import->is_interactive &&
-           import_ask_reading(&import->source.json_rows.csv, &import->reading));
-  if (!is_clear) refuse_file(import, bytes_text(&why));
-  bytes_close(&why);
-  return is_clear;
-}
-
-/* True if any option that applies only to CSV differs from its default. */
-static bool has_csv_options(const struct csv_options *csv) {
-  return csv->text != NULL || csv->numbers != NULL || csv->header > 0 || csv->last > 0 ||
-         csv->decimal != CSV_DECIMAL_AUTO || csv->separator != CSV_SEPARATOR_AUTO || csv->missing != NULL ||
-         csv->null != NULL || csv->short_rows != CSV_SHORT_REFUSE || csv->exported ||
-         csv->quotes != CSV_QUOTES_AUTO || csv->escapes != CSV_ESCAPES_AUTO || csv->dates != CSV_DATES_AUTO ||
-         csv->century > 0 || csv->near_keys != CSV_NEAR_KEYS_REFUSE;
-}
-
-/* Refuses options for the other file format, since they would silently do nothing. */
-static bool check_options_fit_form(const struct import *import) {
-  if (import->options.tables != NULL || import->options.booleans != NULL ||
-      import->options.allow_duplicates != NULL || import->options.uuid_hyphens)
-    return refuse_file(
-        import,
-        "--tables, --booleans, --allow-duplicates and --uuid-hyphens apply only to a SQLite database, and "
-        "this file is none. To name the collection, use --collection");
-  if (import->options.csv.timezone != NULL && strchr(import->options.csv.timezone, '=') != NULL)
-    return refuse_file(import,
-                       "--timezone takes TABLE.COLUMN=ZONE only for a SQLite database. Pass one zone");
-  if (import->source.is_empty) return true; /* an empty file has no format */
-  if (import->source.form == IMPORT_CSV && import->options.extended_json)
-    return refuse_file(import, "this file is CSV, but --extended-json applies only to JSON");
-  if (import->source.form == IMPORT_CSV)
-    return import->options.documents == NULL ||
-           refuse_file(import, "this file is CSV, but --documents applies only to JSON");
-  return !has_csv_options(&import->options.csv) ||
-         refuse_file(import,
-                     "this file is JSON, but --text, --numbers, --missing, --null, --decimal, --separator, "
-                     "--quotes, --escapes, --dates, --century, --header, --last, --short, --near-keys and "
-                     "--exported apply only to CSV");
-}
-
-static bool has_field(struct slice object, const char *name) {
-  struct bytes quoted = {0};
-  name_quote(slice_of(name), &quoted);
-  const bool is_found =
-      import_member(object, slice_of_bytes(&quoted), &(struct slice){0}, &(struct slice){0});
-  bytes_close(&quoted);
-  return is_found;
-}
-
-/* Detects a JSON file like {"items": [...]}, where the user probably means the documents inside. Prints the
- * options that import those, and returns false. With generated ids, it only warns. `first` is the document
- * that was just read; the caller rewinds the file afterwards. */
-static bool check_nested_documents(struct import *import, struct slice first) {
-  struct import_source *source = &import->source;
-  const struct import_options *options = &import->options;
-  /* A row, an array's element, and an object with an id are documents beyond doubt. */
-  const bool is_in_array = source->elements.rest.at != NULL;
-  if (source->form == IMPORT_CSV || options->documents != NULL || is_in_array) return true;
-  if (has_field(first, options->csv.id != NULL ? options->csv.id : "id")) return true;
-  if (options->by != NULL && has_field(first, options->by)) return true;
-
-  /* The object must contain documents, and be the file's only one. */
-  struct import_document second;
-  struct bytes offers = {0}, message = {0}, ignored = {0};
-  import_offer_documents(&import->reading, first, &offers);
-  const bool are_nested = offers.n > 0 && !import_next(source, &second, &ignored);
-  const bool generates_ids = options->new_ids || options->first_id != NULL;
-  if (are_nested) {
-    if (generates_ids)
-      bytes_printf(&message,
-                   "the whole file is stored as one document. To import the documents inside the file "
-                   "instead, pass one of:%s",
-                   bytes_text(&offers));
-    else
-      bytes_printf(
-          &message,
-          "the file is a single object without an id. To import the documents inside it, pass one of:%s\n"
-          "To import the whole file as one document, pass --id=FIELD or --new-ids.",
-          bytes_text(&offers));
-    tell_about_file(import, bytes_text(&message));
-  }
-  bytes_close(&offers);
-  bytes_close(&message);
-  bytes_close(&ignored);
-  return !are_nested || generates_ids;
-}
-
-/* Refuses a backup, or a file whose documents are nested in one object. Sets *has_id if the file has a column
- * "id", or its first document has that field. Leaves the file rewound. */
-static bool check_first_document(struct import *import, bool *has_id) {
-  const struct csv_columns *columns = &import->source.csv.columns;
-  /* The column counts even if its first cell is empty. JSON has no columns. */
-  *has_id = false;
-  for (size_t i = 0; i < columns->n; i++)
-    if (slice_is(slice_of_bytes(&columns->all[i].member), "\"id\"")) *has_id = true;
-
-  struct import_document first;
-  struct bytes ignored = {0}; /* an invalid document is reported later, when it is to be stored */
-  bool is_importable = true;
-  import_rewind(&import->source);
-  if (import_next(&import->source, &first, &ignored) && first.object.n > 0) {
-    if (has_field(first.object, "id")) *has_id = true;
-    if (has_field(first.object, "coracle_backup"))
-      is_importable =
-          refuse_file(import, "this file is a backup of a whole cluster: use 'coracle restore FILE'");
-    else
-      is_importable = check_nested_documents(import, first.object);
-  }
-  import_rewind(&import->source);
-  import->field_names.n = 0;
-  if (!*has_id) import_list_field_names(&import->source, &import->field_names);
-  /* A pipe has kept its first lines in memory only for this rewind. */
-  import->source.keeps_begin = false;
-  bytes_close(&ignored);
-  return is_importable;
-}
-
-/* Takes the collection from --collection, or else from the file's name. Refuses an invalid name, and a pipe
- * without that option. */
-static bool choose_collection(struct import *import) {
-  const struct import_options *options = &import->options;
-  struct bytes stem = {0};
-  if (options->collection != NULL) {
-    bytes_append_string(&import->collection, options->collection);
-  } else if (import->source.is_file) {
-    /* data/goods.csv and data/goods.refused.csv both give "goods". */
-    import_stem(options->file, &stem);
-    const char *slash = memrchr(stem.data, '/', stem.n);
-    const size_t begin = slash != NULL ? (size_t)(slash + 1 - (const char *)stem.data) : 0;
-    bytes_append(&import->collection, stem.data + begin, stem.n - begin);
-    bytes_close(&stem);
-  }
-  const bool is_right = is_collection_name(slice_of_bytes(&import->collection));
-  import->target.collection = bytes_text(&import->collection);
-  return is_right || refuse_file(import, "the file's name is not a valid collection name. Pass "
-                                         "--collection=NAME, with letters, digits, '-', '_' and '.'");
-}
-
-static bool find_target(struct import *import) {
-  if (!choose_collection(import)) return false;
-  bool is_found = import_find_cluster(&import->target);
-  if (is_found && !import_fetch_schema(&import->target, &import->schema)) {
-    /* JSON has its own types, so it can do without the schema. */
-    const bool needs_schema =
-        import->source.form == IMPORT_CSV || json_rows_have_options(&import->reading.csv);
-    is_found = !needs_schema && import_find_cluster(&import->target);
-  }
-  if (!is_found) client_print_error(&import->client);
-  import->reading.csv.schema = import->target.schema = import->schema;
-  return is_found;
-}
-
-/* Finds the collection, and the mistakes that concern the whole file. */
-static bool check_file_and_find_target(struct import *import, bool *has_id) {
-  if (!check_options_fit_form(import)) return false;
-  if (import->source.form == IMPORT_CSV)
-    return find_target(import) && check_csv(import) && check_first_document(import, has_id);
-  if (!check_first_document(import, has_id) || !find_target(import) || !convert_json(import)) return false;
-  /* Another field may have become the id, so that the user need not be asked. */
-  if (import->is_interactive && import->source.converts_json) return check_first_document(import, has_id);
-  return true;
-}
-
-/* New numbers lie above all ids of the file, so it is read twice. */
-static bool count_serial_ids(struct import *import) {
-  struct bytes why = {0};
-  const bool is_spooled = import_spool(&import->source, &why) || refuse_file(import, bytes_text(&why));
-  bytes_close(&why);
-  if (!is_spooled) return false;
-  import_count_ids(&import->ids, &import->source);
-  import->ids.generates_ids = import->ids.missing_n > 0;
-  return check_file_was_read(import);
-}
-
-/* Finds the key of --by. The node makes the ids that the file lacks. */
-static bool choose_key(struct import *import) {
-  struct bytes why = {0};
-  const bool is_chosen = import_choose_key(import, &why);
-  if (why.n > 0)
-    refuse_file(import, bytes_text(&why));
-  else if (!is_chosen)
-    client_print_error(&import->client);
-  bytes_close(&why);
-  import->client.error[0] = '\0';
-  import->ids.are_optional = !import_is_by_id(import);
-  import->ids.cannot_be_generated = true;
-  import->ids.are_serial = import->target.is_serial;
-  return is_chosen;
-}
-
-/* `id` is the column or field that has the ids, or NULL for the usual one. */
-static void open_ids(struct import *import, const char *id) {
-  /* The CSV reader has already renamed the chosen column to "id". */
-  import_ids_open(&import->ids, import->source.form == IMPORT_CSV ? NULL : id, import->options.first_id);
-  if (id != NULL && import->source.form != IMPORT_CSV)
-    id_copy_find_field(import->schema, slice_of(id), &import->ids.kept);
-}
-
-/* Decides which field has the ids, or that ids are generated, and opens import->ids. `has_id`: the file has a
- * field "id". Returns false if the user gives no answer, or the chosen column leaves a question open. */
-static bool choose_ids(struct import *import, bool has_id) {
-  const struct import_options *options = &import->options;
-  const char *id = options->csv.id;
-  bool generates_ids = options->new_ids || options->first_id != NULL;
-  const bool is_serial = import->target.is_serial;
-  if (options->first_id != NULL && is_serial != (serial_number(slice_of(options->first_id)) != 0))
-    return refuse_file(import, is_serial
-                                   ? "the table has serial ids, so --first-id must be a number"
-                                   : "--first-id is a number, but the collection has no serial ids. Pass "
-                                     "the 26-character id that the earlier import printed");
-  const bool lacks_ids = !import->source.is_empty && id == NULL && !has_id && !generates_ids;
-  if (lacks_ids && options->existing != IMPORT_FAIL && options->by == NULL) {
-    import_propose_key(import);
-    import->reading.csv.by = options->by;
-    /* A CSV file was compared without the key that the user has accepted since. */
-    if (options->by != NULL && import->source.form == IMPORT_CSV && !check_csv(import)) return false;
-  }
-  if (options->by != NULL) {
-    open_ids(import, id);
-    return choose_key(import);
-  }
-  if (is_serial && options->existing != IMPORT_MERGE) generates_ids = true;
-  /* The user is asked only if neither the file nor an option decides. The answer NULL means generated ids. */
-  if (import->is_interactive && lacks_ids && !generates_ids) {
-    bool is_answered;
-    import->id = import_ask_id(&import->source, slice_of_bytes(&import->field_names), &is_answered);
-    if (!is_answered) return false;
-    import->reading.csv.id = id = import->id;
-    generates_ids = id == NULL;
-    /* A column of ids is not converted like other columns, so the file is checked again. */
-    if (id != NULL && !(import->source.form == IMPORT_CSV ? check_csv(import) : convert_json(import)))
-      return false;
-  }
-  open_ids(import, id);
-  import->ids.generates_ids = generates_ids;
-  import->ids.cannot_be_generated = options->existing == IMPORT_MERGE;
-  /* Several lines of JSON may be merged into one document. In a sheet, a repeated id is a mistake. */
-  import->ids.may_repeat = options->existing == IMPORT_MERGE && import->source.form != IMPORT_CSV;
-  /* With this id, an interrupted import can generate the same ids again. */
-  memcpy(import->first_id, import->ids.next, sizeof import->first_id);
-  import->ids.are_serial = is_serial;
-  return !is_serial || !generates_ids || count_serial_ids(import);
-}
 
 /* Serial ids are reserved only once the user has agreed, since unused ones leave a gap. */
 static bool reserve_numbers(struct import *import) {
@@ -793,7 +199,7 @@ static bool check_first_batch(const struct import *import) {
   bytes_printf(&why, "nothing was stored. Line %" PRIu64 ": ", first_refused->line);
   terminal_show(import_slice(batch, first_refused->why), SIZE_MAX, &why);
   if (has_wrong_id_field && import->target.key != NULL) import_advise_on_unusable_keys(import, &why);
-  refuse_file(import, bytes_text(&why));
+  import_refuse_file(import, bytes_text(&why));
   bytes_close(&why);
   return false;
 }
@@ -826,7 +232,7 @@ static int store_file(struct import *import) {
   /* An empty batch means the end of the file, unless reading has failed. */
   const bool is_whole = is_stored && import->batch.n == 0 && !text_file_has_failed(&import->source.file);
   if (!is_stored && !import_is_interrupted()) client_print_error(&import->client);
-  check_file_was_read(import);
+  import_check_file_was_read(import);
   /* At a terminal, these warnings came before the confirmation. */
   if (!import->is_interactive) {
     import_warn_of_extended_json(import);
@@ -859,13 +265,13 @@ static int import_database(struct import *import) {
   others.uuid_hyphens = others.dry_run = others.yes = false;
   for (size_t i = 0; i < IMPORT_COMMAND.options_n; i++) {
     struct bytes value = {0};
-    const bool is_set = import_option_is_set(&others, &OPTIONS[i], &value);
+    const bool is_set = import_option_is_set(&others, &IMPORT_COMMAND.options[i], &value);
     bytes_close(&value);
     if (!is_set) continue;
     terminal_error("coracle import: %s: --%s does not apply to a SQLite database. Its options are --tables, "
                    "--booleans, --times, --text, --numbers, --timezone, --allow-duplicates, --uuid-hyphens, "
                    "--dry-run and --yes",
-                   given->file, OPTIONS[i].name);
+                   given->file, IMPORT_COMMAND.options[i].name);
     return 1;
   }
   const struct sqlite_options options = {.file = given->file,
@@ -886,7 +292,6 @@ static int import_database(struct import *import) {
  * status. */
 int import_command(int argc, char **argv) {
   struct import import = {.reading.answers = QUEUE_OF(char *)};
-  bool has_id;
   int status = options_read(&IMPORT_COMMAND, argc, argv, &import.options);
   if (status != OPTIONS_GO_ON) return status;
   status = 1;
@@ -912,16 +317,15 @@ int import_command(int argc, char **argv) {
     goto done;
   }
   import.target.client = &import.client;
-  if (!open_file(&import)) goto done;
+  if (!import_open_file(&import)) goto done;
   /* The preview reads the file several times, which a named pipe does not allow. */
   import.is_interactive = import.is_interactive && import.source.is_file;
   import.target.existing = import.options.existing;
   import.target.keeps_timestamps = import.options.keep_timestamps;
   memcpy(import.target.seed, import.source.seed, sizeof import.target.seed);
   memcpy(import.reading.csv.seed, import.source.seed, sizeof import.reading.csv.seed);
-  if (!check_file_and_find_target(&import, &has_id)) goto done;
   if (import.options.dry_run) import.target.dry_run = &import.dry_run;
-  if (choose_ids(&import, has_id) && announce_and_confirm(&import) && reserve_numbers(&import))
+  if (import_check_file(&import) && announce_and_confirm(&import) && reserve_numbers(&import))
     status = store_file(&import);
 done:
   import_close(&import.source);
