@@ -17,6 +17,15 @@ unsigned id_copy_find_field(const struct schema *schema, struct slice column, st
   return summary.kinds;
 }
 
+bool id_copy_equals_id(struct slice document, struct slice field) {
+  struct slice id = {0}, name, value;
+  for (struct json_cursor fields = json_open(document); json_next_member(&fields, &name, &value);) {
+    if (json_strings_equal(name, field)) return slice_equal(value, id);
+    if (slice_is(name, "\"id\"")) id = value;
+  }
+  return false;
+}
+
 size_t id_copy_remove(uint8_t *document, size_t bytes, struct slice field) {
   const char *const text = (const char *)document;
   struct json_cursor fields = json_open((struct slice){text, bytes});

@@ -12,6 +12,9 @@
  * such field. The schema may be NULL. */
 unsigned id_copy_find_field(const struct schema *, struct slice column, struct bytes *field);
 
+/* Returns true if the document has that field, with the same JSON as its id. */
+bool id_copy_equals_id(struct slice document, struct slice field);
+
 /* Removes the copy, if the document has one, in place. Returns the document's new length. */
 size_t id_copy_remove(uint8_t *document, size_t bytes, struct slice field);
 

@@ -5,11 +5,19 @@ struct __attribute__((packed)) seen_key {
   uint32_t line;
 };
 
+/* The digest of an id has only its lower half. Its last bits are free, since the first choose the slot. */
+static size_t table_of(struct digest key) {
+  return (key.high ^ key.low) % SEEN_KEYS_TABLES;
+}
+
+bool seen_keys_have(const struct seen_keys *seen, struct digest key) {
+  return hash_table_find(&seen->tables[table_of(key)], key.low, HASH_LAYOUT(struct seen_key)) != NULL;
+}
+
 uint64_t seen_keys_add(struct seen_keys *seen, struct digest key, uint64_t line) {
   enum { CAPACITY_MIN = 16 };
   const struct hash_layout layout = HASH_LAYOUT(struct seen_key);
-  /* The digest of an id has only its lower half. Its last bits are free, since the first choose the slot. */
-  struct hash_table *table = &seen->tables[(key.high ^ key.low) % SEEN_KEYS_TABLES];
+  struct hash_table *table = &seen->tables[table_of(key)];
   const struct seen_key *earlier = hash_table_find(table, key.low, layout);
   if (earlier != NULL) return earlier->line;
 

@@ -16,6 +16,7 @@ struct seen_keys {
 
 /* Returns the line that has had this key first, or 0 if the key is new. Lines count from 1. */
 uint64_t seen_keys_add(struct seen_keys *, struct digest key, uint64_t line);
+bool seen_keys_have(const struct seen_keys *, struct digest key);
 void seen_keys_close(struct seen_keys *);
 
 #endif

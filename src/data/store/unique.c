@@ -146,16 +146,25 @@ struct forecast_value {
   uint64_t hash;
 };
 
-enum { FORECAST_TABLES = sizeof(struct unique_forecast) / sizeof(struct hash_table) };
+enum { FORECAST_TABLES = sizeof(((struct unique_forecast *)NULL)->values) / sizeof(struct hash_table) };
 
-/* Returns false if another new version has the value. All indexes share the tables, so the index is mixed in.
- */
-static bool add_forecast_value(struct unique_forecast *f, const struct unique_index *u, struct digest value) {
-  struct hash_table *table = &f->values[value.high % FORECAST_TABLES];
-  const uint64_t hash = value.low + u->number;
-  if (hash_table_find(table, hash, HASH_LAYOUT(struct forecast_value)) != NULL) return false;
-  hash_table_add(table, hash, HASH_LAYOUT(struct forecast_value));
-  return true;
+/* All indexes share the tables, so the index is mixed in. */
+static uint64_t hash_of_value(const struct unique_index *u, struct digest value) {
+  return value.low + u->number;
+}
+
+static struct forecast_value *find_in_forecast(struct unique_forecast *f, uint64_t hash) {
+  return hash_table_find(&f->values[hash % FORECAST_TABLES], hash, HASH_LAYOUT(struct forecast_value));
+}
+
+static void add_to_forecast(struct unique_forecast *f, uint64_t hash) {
+  hash_table_add(&f->values[hash % FORECAST_TABLES], hash, HASH_LAYOUT(struct forecast_value));
+}
+
+/* With `frees_old_values`, the tables also have the hash of each document that has a new version. */
+static bool is_replaced(struct unique_forecast *f, const struct store *store, struct slice collection,
+                        struct slice id) {
+  return f->frees_old_values && find_in_forecast(f, table_hash(&store->table, collection, id)) != NULL;
 }
 
 static bool repeats_earlier_value(const struct unique_values *values, size_t at) {
@@ -164,30 +173,53 @@ static bool repeats_earlier_value(const struct unique_values *values, size_t at)
   return false;
 }
 
+/* Adds the document's values in one index to `taken`. Returns false if that index would reject it. */
+static bool foretell_values(struct unique_forecast *f, const struct store *store,
+                            const struct unique_index *u, struct slice collection, struct slice id,
+                            struct slice body, struct bytes *taken, struct store_operation *violation) {
+  struct unique_values values;
+  const enum store_outcome found =
+      unique_values_find(&values, u->declaration, u->kind, store->table.hash_key, body);
+  if (found != STORE_DONE) {
+    *violation = (struct store_operation){found, violation_of_names(u, collection, id, (struct slice){0})};
+    return false;
+  }
+  for (size_t v = 0; v < values.n; v++) {
+    const struct claim *claim = table_search(u->table, values.all[v].low, claim_has_value, &values.all[v]);
+    struct slice holder = claim != NULL ? store_record_id(claim->document) : (struct slice){0};
+    const bool is_kept = slice_equal(holder, id);
+    if ((is_kept && !f->frees_old_values) || repeats_earlier_value(&values, v)) continue;
+    if (is_kept || (holder.n > 0 && is_replaced(f, store, collection, holder))) holder = (struct slice){0};
+
+    const uint64_t hash = hash_of_value(u, values.all[v]);
+    if (holder.n > 0 || find_in_forecast(f, hash) != NULL) {
+      *violation = (struct store_operation){STORE_NOT_UNIQUE, violation_of_names(u, collection, id, holder)};
+      return false;
+    }
+    bytes_append(taken, &hash, sizeof hash);
+  }
+  return true;
+}
+
 bool unique_forecast_add(struct unique_forecast *f, const struct store *store, struct slice collection,
                          struct slice id, struct slice body, struct store_operation *violation) {
   const struct unique_indexes *m = &store->unique;
-  struct unique_values values;
-  for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++) {
-    const struct unique_index *u = &m->all[i];
-    const enum store_outcome found =
-        unique_values_find(&values, u->declaration, u->kind, store->table.hash_key, body);
-    if (found != STORE_DONE) {
-      *violation = (struct store_operation){found, violation_of_names(u, collection, id, (struct slice){0})};
-      return false;
-    }
-    for (size_t v = 0; v < values.n; v++) {
-      const struct claim *claim = table_search(u->table, values.all[v].low, claim_has_value, &values.all[v]);
-      const bool is_kept = claim != NULL && slice_equal(store_record_id(claim->document), id);
-      if (is_kept || repeats_earlier_value(&values, v)) continue;
-      if (claim == NULL && add_forecast_value(f, u, values.all[v])) continue;
-      const struct slice other_id = claim != NULL ? store_record_id(claim->document) : (struct slice){0};
-      *violation =
-          (struct store_operation){STORE_NOT_UNIQUE, violation_of_names(u, collection, id, other_id)};
-      return false;
-    }
+  const size_t first = first_position(m, collection);
+  if (!is_on_collection(m, first, collection) || is_replaced(f, store, collection, id)) return true;
+
+  /* A document that one index rejects takes no value in any other. */
+  struct bytes taken = {0};
+  bool fits = true;
+  for (size_t i = first; fits && is_on_collection(m, i, collection); i++)
+    fits = foretell_values(f, store, &m->all[i], collection, id, body, &taken, violation);
+  for (size_t at = 0; fits && at < taken.n; at += sizeof(uint64_t)) {
+    uint64_t hash;
+    memcpy(&hash, taken.data + at, sizeof hash);
+    add_to_forecast(f, hash);
   }
-  return true;
+  if (fits && f->frees_old_values) add_to_forecast(f, table_hash(&store->table, collection, id));
+  bytes_close(&taken);
+  return fits;
 }
 
 size_t unique_forecast_memory_bytes(const struct unique_forecast *f) {

@@ -50,6 +50,9 @@ uint64_t store_unique_growth_bytes(const struct store *, const struct command *,
  * each new value's digest, in many small tables, so that no step moves them all. All zero at first. */
 struct unique_forecast {
   struct hash_table values[64];
+  /* The caller may set this if the versions will be written in the order in which it adds them. Each then
+   * gives up the stored version's values. A further version of the same document is not checked. */
+  bool frees_old_values;
 };
 /* Adds the new body of a document, which need not be stored yet. Returns false if an index would reject it.
  * The caller then owns a reference to violation->record, whose other id is empty if that is a new version

@@ -15,11 +15,14 @@ enum { IMPORT_LINE_UNITS = 512 }; /* work budget charged per line, in addition t
  * request has preconditions, or too many imports are running. */
 bool import_admit_request(struct exchange *, size_t line_bytes_max);
 
+/* Returns true if the response must end with a summary. */
+bool import_asks_for_summary(const struct exchange *);
+
 /* ---- CSV imports: import_csv.c ----
  *
  * A column's last cell may decide its type, so the whole body is buffered and checked before any row is
- * stored. An ambiguous file is rejected with questions for the user. A dry run stores nothing, and responds
- * with those questions and the first documents. */
+ * stored. An ambiguous file is rejected with questions for the user. A dry run responds with those questions
+ * and the first documents. It goes on to try all rows if the request asks for a summary. */
 
 struct import_csv;
 
@@ -42,9 +45,11 @@ void import_csv_append_advice(struct import_csv *, struct bytes *out);
 /* Appends the fields that only the summary of a CSV import has. */
 void import_csv_append_summary(const struct import_csv *, struct bytes *out);
 
-/* Receives and checks the CSV body in steps. Returns true once its rows can be stored; else sets *action. */
-bool import_csv_check_body(struct exchange *, struct import_csv *, struct slice collection, size_t *budget,
-                           enum api_action *action);
+/* Receives and checks the CSV body in steps. Returns true once its rows can be stored; else sets *action. For
+ * a retry, it also returns true if the file has questions, since an earlier attempt has stored rows. */
+bool import_csv_check_body(struct exchange *, struct import_csv *, struct slice collection, bool is_retry,
+                           size_t *budget, enum api_action *action);
+bool import_csv_has_questions(const struct import_csv *);
 /* Converts the next row to JSON, like import_reader_next(). *text is valid until the next row is read. */
 enum import_found import_csv_peek_row(struct import_csv *, size_t bytes_max, size_t *budget,
                                       struct slice *text);

@@ -23,6 +23,7 @@ struct import_key {
   bool has_index;           /* in this step */
   struct error index_error; /* why not */
   struct seen_keys seen;
+  bool has_changed_comparison;               /* since the first key was seen */
   struct bytes own_id;                       /* of the last line; owned */
   uint64_t looked_up_index, looked_up_order; /* the end of the log at the batch's first lookup */
 };
@@ -74,11 +75,17 @@ enum schema_result import_key_prepare(struct import_key *k, const struct exchang
   /* Choosing the index also says which fields ignore case. */
   struct enforced_index index;
   struct slice values[INDEX_FIELDS_MAX];
+  enum uniqueness before[INDEX_FIELDS_MAX] = {0};
+  for (size_t i = 0; i < k->key.fields_n; i++) before[i] = k->key.fields[i].comparison;
   k->has_index =
       upsert_key_is_id(&k->key) || upsert_key_choose_index(&k->key, replica_store(x->replica), collection,
                                                            &index, values, &k->index_error);
 
   const uint64_t schema_hash = newest_strict_schema_hash(x, collection);
+  bool has_changed = schema_hash != k->schema_hash || !k->has_index;
+  for (size_t i = 0; i < k->key.fields_n; i++) has_changed |= before[i] != k->key.fields[i].comparison;
+  if (has_changed && k->seen.bytes > 0) k->has_changed_comparison = true;
+
   if (schema_hash != k->schema_hash) held_schema_release(&k->strict);
   k->schema_hash = schema_hash;
   const enum schema_result result = newest_strict_schema_load(&k->strict, x, collection, budget, error);
@@ -128,9 +135,11 @@ static bool explain_repetition(const struct upsert_key *key, uint64_t earlier_li
   bool ignores_case = false;
   for (size_t i = 0; i < key->fields_n; i++)
     ignores_case |= uniqueness_ignores_case(key->fields[i].comparison);
-  return error_set(error, PROBLEM_KEY_REPEATED,
-                   "Line %" PRIu64 " has the same key%s, so this line was not stored. Keep one of the two.",
-                   earlier_line, ignores_case ? " for the index, which ignores case" : "");
+  error_set(error, PROBLEM_KEY_REPEATED,
+            "Line %" PRIu64 " has the same key%s, so this line was not stored. Keep one of the two.",
+            earlier_line, ignores_case ? " for the index, which ignores case" : "");
+  error->other_line = earlier_line;
+  return false;
 }
 
 bool import_key_take_line(struct import_key *k, const struct exchange *x, struct write *write,
@@ -149,6 +158,16 @@ bool import_key_take_line(struct import_key *k, const struct exchange *x, struct
   const uint64_t earlier_line = seen_keys_add(&k->seen, digest_of(&k->key, x->api), write->line);
   const bool is_first = earlier_line == 0 || earlier_line == smaller_of(write->line, UINT32_MAX);
   return is_first || explain_repetition(&k->key, earlier_line, error);
+}
+
+enum key_presence import_key_find(struct import_key *k, const struct exchange *x, struct slice document) {
+  struct error ignored;
+  if (!take_values(k, x, document, &ignored)) return KEY_NONE;
+  return seen_keys_have(&k->seen, digest_of(&k->key, x->api)) ? KEY_SEEN : KEY_NOT_SEEN;
+}
+
+bool import_key_compares_as_before(const struct import_key *k) {
+  return !k->has_changed_comparison;
 }
 
 /* ---- Lookups ---- */
@@ -220,7 +239,7 @@ static enum import_lookup aim_at_stored(struct import_key *k, struct write *writ
   else
     set_id(write, id, document_find_id(stored));
   serial_id_release(&write->serial_id);
-  write->has_generated_id = false;
+  write->has_generated_id = write->has_foretold_id = false;
   set_base(write, record);
   return LOOKUP_DONE;
 }

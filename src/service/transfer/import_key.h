@@ -36,6 +36,16 @@ bool import_key_has_index(const struct import_key *, struct error *);
 bool import_key_take_line(struct import_key *, const struct exchange *, struct write *write,
                           struct slice raw_id, struct error *);
 
+enum key_presence {
+  KEY_NONE, /* the document has no usable key */
+  KEY_SEEN, /* a line has had its key */
+  KEY_NOT_SEEN,
+};
+enum key_presence import_key_find(struct import_key *, const struct exchange *, struct slice document);
+/* Returns false if the schema or the indexes have changed since the first line, so that equal keys may not be
+ * recognised. */
+bool import_key_compares_as_before(const struct import_key *);
+
 enum import_lookup {
   LOOKUP_DONE,      /* the write has its id, and its base unless the document is new */
   LOOKUP_UNSETTLED, /* an unapplied write decides; look again after the next entry */

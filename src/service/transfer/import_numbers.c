@@ -12,7 +12,7 @@ static uint64_t greatest_id_of_batch(const struct bulk_writer *w) {
   for (size_t i = w->ready_n; i-- > 0;) {
     const uint64_t number = serial_number(w->writes[i].id);
     if (number > greatest) greatest = number;
-    if (w->writes[i].serial_id.number != 0) break;
+    if (w->writes[i].serial_id.number != 0 || w->writes[i].has_foretold_id) break;
   }
   return greatest;
 }
@@ -26,9 +26,9 @@ static void remember(struct import_numbers *ids, uint64_t number) {
     *ARRAY_PUSH(ids->given) = (struct id_range){number, number};
 }
 
-static void write_number(struct write *write) {
+static void write_number(struct write *write, uint64_t number) {
   char digits[U64_DIGITS_MAX];
-  const struct slice id = slice_of_u64(write->serial_id.number, digits);
+  const struct slice id = slice_of_u64(number, digits);
   struct bytes copy = {0};
   bytes_reserve(&copy, write->collection.n + id.n + write->text.n + id.n); /* one allocation for all three */
   bytes_append_slice(&copy, write->collection);
@@ -48,23 +48,29 @@ enum serial_result import_numbers_give_next(struct import_numbers *ids, struct b
   if ((w->stage != STAGE_NEW && write->serial_id.number != 0) || !needs_number(write, x)) return SERIAL_FOUND;
 
   uint64_t after = greatest_id_of_batch(w);
-  if (ids->greatest_postponed > after) after = ids->greatest_postponed;
+  if (ids->greatest_unstored > after) after = ids->greatest_unstored;
+  uint64_t foretold = 0;
   const enum serial_result result =
-      serial_id_take(&write->serial_id, x, write->collection, after, budget, error);
+      ids->are_foretold ? serial_ids_find(x, write->collection, after, 1, &foretold, budget, error)
+                        : serial_id_take(&write->serial_id, x, write->collection, after, budget, error);
   if (result != SERIAL_FOUND) return result;
+  const uint64_t number = ids->are_foretold ? foretold : write->serial_id.number;
+  /* Such a number is never checked again, so it counts as the line's own id. */
+  if (ids->are_foretold) write->has_generated_id = false;
+  write->has_foretold_id = ids->are_foretold;
 
   /* The check or the patch may have begun with the old text. */
   conformance_close(&w->conformance);
   patcher_close(&w->patcher);
   if (w->stage == STAGE_PATCHED) w->stage = STAGE_HAS_BASE;
-  write_number(write);
-  remember(ids, write->serial_id.number);
+  write_number(write, number);
+  remember(ids, number);
   return SERIAL_FOUND;
 }
 
-void import_numbers_note_postponed(struct import_numbers *ids, const struct write *write) {
+void import_numbers_note_unstored(struct import_numbers *ids, const struct write *write) {
   const uint64_t number = write->has_generated_id ? 0 : serial_number(write->id);
-  if (number > ids->greatest_postponed) ids->greatest_postponed = number;
+  if (number > ids->greatest_unstored) ids->greatest_unstored = number;
 }
 
 bool import_numbers_are_usable(const struct bulk_writer *w, const struct exchange *x) {

@@ -101,23 +101,39 @@ void import_progress_count_line(struct import_progress *p, struct slice text) {
 }
 
 void import_progress_note_failure(struct import_progress *p, uint64_t line) {
-  if (p->key.has_key && p->failed.n < FAILED_LINES_MAX) *ARRAY_PUSH(p->failed) = line;
+  if (!p->key.has_key) return;
+  /* Only the last lines count, but moving them for each new one would be slow. */
+  if (p->failed.n == 2 * FAILED_LINES_MAX) {
+    memcpy(p->failed.at, p->failed.at + FAILED_LINES_MAX, FAILED_LINES_MAX * sizeof *p->failed.at);
+    p->failed.n = FAILED_LINES_MAX;
+  }
+  *ARRAY_PUSH(p->failed) = line;
 }
 
-static bool can_list_failures(const struct import_progress *p, uint64_t failed_n) {
-  return failed_n > 0 && p->failed.n == failed_n;
+static size_t first_listed_failure(const struct import_progress *p) {
+  return p->failed.n - smaller_of(p->failed.n, FAILED_LINES_MAX);
 }
 
-static void write_summary(const struct import_progress *p, struct unwritten_lines counts, struct bytes *out) {
+bool import_progress_knows_failures(const struct import_progress *p, uint64_t failed_n) {
+  return failed_n > 0 && failed_n <= FAILED_LINES_MAX && p->failed.n == failed_n;
+}
+
+static void write_summary(const struct import_progress *p, struct import_summary counts, struct bytes *out) {
   assert(p->read.lines_n >= p->earlier.lines_n);
   put_u64(out, p->read.lines_n);
   put_u64(out, p->read.hash);
   put_u64(out, counts.failed_n);
   put_u64(out, counts.unchanged_n);
-  if (!can_list_failures(p, counts.failed_n)) return;
+  if (p->has_prune) {
+    put_u32(out, (uint32_t)counts.prune.n);
+    bytes_append_slice(out, counts.prune);
+  }
+  if (p->failed.n == 0 || !(p->keeps_last_failures || import_progress_knows_failures(p, counts.failed_n)))
+    return;
 
   struct list_writer list = {.out = out};
-  for (size_t i = 0; i < p->failed.n; i++) add_run(&list, (struct run){.first = p->failed.at[i], .n = 1});
+  for (size_t i = first_listed_failure(p); i < p->failed.n; i++)
+    add_run(&list, (struct run){.first = p->failed.at[i], .n = 1});
   end_list(&list);
 }
 
@@ -126,14 +142,15 @@ static void write_place(const struct import_progress *p, const struct import_ent
                         struct bytes *out) {
   const struct bulk_writer *w = entry->writer;
   struct list_writer list = {.out = out};
-  for (size_t i = 0; i < entry->end; i++)
+  const size_t proposed_n = entry->deletes ? 0 : entry->end;
+  for (size_t i = 0; i < proposed_n; i++)
     add_run(&list, (struct run){w->writes[i].line, 1, write_needs_base(&w->writes[i])});
   end_list(&list);
 
   uint64_t line;
   for (size_t at = 0; out->n <= PLACE_BYTES_MAX && postponed_next_kept(entry->postponed, &at, &line);)
     add_run(&list, (struct run){.first = line, .n = 1});
-  for (size_t i = entry->end; i < w->n; i++) add_run(&list, (struct run){.first = w->writes[i].line, .n = 1});
+  for (size_t i = proposed_n; i < w->n; i++) add_run(&list, (struct run){.first = w->writes[i].line, .n = 1});
   for (size_t i = 0; i < p->kept.n; i++)
     add_run(&list, (struct run){.first = ((const struct kept_line *)queue_at(&p->kept, i))->number, .n = 1});
   end_list(&list);
@@ -149,7 +166,7 @@ static void write_place(const struct import_progress *p, const struct import_ent
 void import_progress_add(struct import_progress *p, const struct exchange *x,
                          const struct import_entry *entry, struct command *command) {
   struct bytes summary = {0}, place = {0};
-  write_summary(p, entry->counts, &summary);
+  write_summary(p, entry->summary, &summary);
   write_place(p, entry, &place);
   x->call->units += entry->postponed->lines.n + p->kept.n + place.n;
 
@@ -168,7 +185,7 @@ void import_progress_add(struct import_progress *p, const struct exchange *x,
 }
 
 enum end_status import_progress_propose_end(struct import_progress *p, struct exchange *x,
-                                            struct unwritten_lines counts, bool has_effect) {
+                                            struct import_summary counts, bool has_effect) {
   struct bytes summary = {0};
   write_summary(p, counts, &summary);
   const enum end_status status =
@@ -205,14 +222,17 @@ static uint64_t read_batch(struct import_progress *p, struct reader *place, stru
   return failed_n;
 }
 
-struct unwritten_lines import_progress_restore(struct import_progress *p,
-                                               const struct stored_progress *stored,
-                                               struct import_numbers *numbers) {
+struct import_summary import_progress_restore(struct import_progress *p, const struct stored_progress *stored,
+                                              struct import_numbers *numbers) {
   struct reader summary = reader_of(stored->summary.at, stored->summary.n);
   p->earlier.lines_n = get_u64(&summary);
   p->earlier.hash = get_u64(&summary);
-  struct unwritten_lines counts = {.failed_n = get_u64(&summary)};
+  struct import_summary counts = {.failed_n = get_u64(&summary)};
   counts.unchanged_n = get_u64(&summary);
+  if (p->has_prune) {
+    counts.prune.n = get_u32(&summary);
+    counts.prune.at = (const char *)get_raw(&summary, counts.prune.n);
+  }
   for (struct run run = {0}; reader_left(&summary) > 0 && read_run(&summary, &run);)
     for (uint64_t i = 0; i < run.n && i < FAILED_LINES_MAX; i++)
       import_progress_note_failure(p, run.first + i);
@@ -248,12 +268,10 @@ void import_progress_drop_kept(struct import_progress *p) {
   queue_pop(&p->kept);
 }
 
-void import_progress_append_failed_lines(const struct import_progress *p, uint64_t failed_n,
-                                         struct bytes *out) {
-  if (p->earlier.lines_n == 0 || !can_list_failures(p, failed_n)) return;
-  bytes_append_string(out, ",\"failed_lines\":");
-  for (size_t i = 0; i < p->failed.n; i++) {
-    bytes_append_string(out, i == 0 ? "[" : ",");
+void import_progress_append_failed_lines(const struct import_progress *p, struct bytes *out) {
+  field_open_nested(out, "failed_lines", "[");
+  for (size_t i = first_listed_failure(p); i < p->failed.n; i++) {
+    if (i > first_listed_failure(p)) bytes_append_string(out, ",");
     bytes_append_u64(out, p->failed.at[i]);
   }
   bytes_append_string(out, "]");

@@ -12,7 +12,9 @@
  *   8   their hash
  *   8   the lines that have failed, without the writes of the batch
  *   8   the lines of an import by key that have changed nothing
- *   ... the list of those failed lines, unless there are none or over FAILED_LINES_MAX
+ *   4+n with prune=true: n, and the n bytes of import_prune.c
+ *   ... the list of those failed lines, unless there are none. If they are over FAILED_LINES_MAX, it is left
+ *       out, but with file= it has the last ones
  *
  * The place has three lists: the lines of the batch, in the order of its operations; the unfinished lines
  * that are not in the batch; and the serial ids that the import has given (import_numbers.h). The store adds
@@ -36,9 +38,10 @@ struct taken_lines {
   uint64_t lines_n, hash;
 };
 
-/* The lines that are settled, but that the store has not counted. */
-struct unwritten_lines {
+/* What the store does not count itself. */
+struct import_summary {
   uint64_t failed_n, unchanged_n;
+  struct slice prune; /* not owned */
 };
 
 struct kept_line {
@@ -50,13 +53,14 @@ struct kept_line {
 struct import_progress {
   struct keyed_change key;
   bool is_replay;
+  bool has_prune, keeps_last_failures;  /* the caller sets these, by the request's parameters */
   struct taken_lines read;              /* by this attempt */
   struct taken_lines earlier;           /* by the earlier ones */
   ARRAY_OF(struct id_range) unfinished; /* the lines that those have left; ascending */
   size_t passed_n;                      /* so many of these ranges lie behind the reader */
   struct queue kept; /* of struct kept_line: the unfinished lines, until the writer has them */
   size_t kept_bytes;
-  ARRAY_OF(uint64_t) failed; /* the failed lines of all attempts; incomplete if there are too many */
+  ARRAY_OF(uint64_t) failed; /* the failed lines of all attempts, or the last of very many */
 };
 
 /* Prepares an all-zero struct for an import with a key. */
@@ -74,8 +78,9 @@ void import_progress_note_failure(struct import_progress *, uint64_t line);
 struct import_entry {
   const struct bulk_writer *writer;
   size_t start, end; /* the entry has these writes, and earlier entries of the batch have those before */
+  bool deletes;      /* they are those of a prune instead, and `writer` is empty */
   bool is_last;      /* the body and the writer have no line behind them */
-  struct unwritten_lines counts;
+  struct import_summary summary;
   const struct postponed_lines *postponed;
   const struct import_numbers *numbers; /* NULL if a retry does not need them */
 };
@@ -83,21 +88,21 @@ struct import_entry {
 void import_progress_add(struct import_progress *, const struct exchange *, const struct import_entry *,
                          struct command *);
 enum end_status import_progress_propose_end(struct import_progress *, struct exchange *,
-                                            struct unwritten_lines, bool has_effect);
+                                            struct import_summary, bool has_effect);
 
 /* ---- Continuing ---- */
 
 /* Reads the progress of the earlier attempts, and their serial ids. */
-struct unwritten_lines import_progress_restore(struct import_progress *, const struct stored_progress *,
-                                               struct import_numbers *);
+struct import_summary import_progress_restore(struct import_progress *, const struct stored_progress *,
+                                              struct import_numbers *);
 /* Takes each line that the earlier attempts have taken too, in order. */
 void import_progress_keep_if_unfinished(struct import_progress *, uint64_t number, struct slice text);
 /* Returns the first kept line, or NULL. It stays until import_progress_drop_kept(). */
 const struct kept_line *import_progress_next_kept(const struct import_progress *);
 void import_progress_drop_kept(struct import_progress *);
-/* Appends the field "failed_lines" to the summary of a retry, whose response lacks the earlier results. It
- * appends nothing unless all `failed_n` lines are known. */
-void import_progress_append_failed_lines(const struct import_progress *, uint64_t failed_n,
-                                         struct bytes *out);
+/* Returns true if there are failed lines, and the list has all `failed_n` of them. */
+bool import_progress_knows_failures(const struct import_progress *, uint64_t failed_n);
+/* Appends that list as the field "failed_lines". */
+void import_progress_append_failed_lines(const struct import_progress *, struct bytes *out);
 
 #endif

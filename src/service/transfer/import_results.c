@@ -49,6 +49,7 @@ void results_append_failure(struct import *i, struct bytes *out, uint64_t number
   field_text(out, "code", problem_code(error->problem));
   field_text(out, "detail", error->detail);
   if (error->has_offset) field_u64(out, "offset", error->offset);
+  if (error->other_line != 0) field_u64(out, "other_line", error->other_line);
   if (error->has_equal) field_bool(out, "equal", error->is_equal);
   error_append_violation(error, out);
   if (error->problem == PROBLEM_SCHEMA_VIOLATED) {
@@ -65,6 +66,14 @@ static void open_result_of_record(const struct import *i, struct bytes *out, uin
   open_result(out, number, status, id_of_record(i, record));
   bytes_append_string(out, ",\"revision\":");
   bytes_append_u64(out, record->revision);
+}
+
+/* A real run would generate other ids, so the result leaves those out. */
+static void append_foretold(const struct write *write, enum store_outcome outcome, struct bytes *out) {
+  const bool has_own_id = !write->has_generated_id && !write->has_foretold_id;
+  open_result(out, write->line, outcome_http_status(outcome),
+              (struct shown_id){.text = has_own_id ? write->id : (struct slice){0}});
+  bytes_append_string(out, "}\n");
 }
 
 /* Returns the empty result of a line that is settled without the log. */
@@ -106,15 +115,32 @@ void results_add_unwritten(struct import *i, const struct write *write) {
   i->early_bytes += out->n;
 }
 
+void results_add_foretold(struct import *i, const struct write *write, enum store_outcome outcome) {
+  struct bytes *out = add_early_result(i, write->line);
+  append_foretold(write, outcome, out);
+  i->early_bytes += out->n;
+}
+
+bool results_interrupt(struct import *i, const struct error *error) {
+  if (!import_can_be_repeated(i)) return false;
+  /* The rest of a file would fail too. It can follow once there is space, which may be in a moment. */
+  if (i->file != NO_FILE && !i->is_dry_run && problem_status(error->problem) == 507) {
+    i->lacks_space = true;
+    i->refusal = *error;
+  } else if (!problem_interrupts_change(error->problem)) {
+    return false;
+  }
+  i->phase = IMPORT_INTERRUPTED;
+  return true;
+}
+
 void results_add_failure(struct import *i, uint64_t line, struct shown_id id, const struct error *error) {
-  if (i->progress.key.has_key && problem_interrupts_change(error->problem))
-    i->phase = IMPORT_INTERRUPTED;
-  else
-    results_add_final_failure(i, line, id, error);
+  if (!results_interrupt(i, error)) results_add_final_failure(i, line, id, error);
 }
 
 void results_fail_write(struct import *i, const struct write *write, const struct error *error) {
-  const bool hides_id = write->serial_id.number != 0 || error->problem == PROBLEM_IDS_EXHAUSTED ||
+  const bool hides_id = write->serial_id.number != 0 || write->has_foretold_id ||
+                        error->problem == PROBLEM_IDS_EXHAUSTED ||
                         (write->lacks_id && write->has_generated_id);
   struct shown_id id = {.text = hides_id ? (struct slice){0} : write->id};
   if (write->base != NULL) id = id_of_record(i, write->base);
@@ -144,7 +170,12 @@ static void append_outcome(struct import *i, const struct write *write,
       i->created++;
     else
       i->replaced++;
+    if (i->first_revision == 0 && !i->is_dry_run) i->first_revision = operation->record->revision;
     if (minimal) return;
+    if (i->is_dry_run) {
+      append_foretold(write, operation->outcome, out);
+      return;
+    }
     open_result_of_record(i, out, write->line, outcome_http_status(operation->outcome), operation->record);
     bytes_append_string(out, "}\n");
     return;
@@ -159,7 +190,7 @@ static void append_outcome(struct import *i, const struct write *write,
               "A document with this id exists and was not changed; import with existing=replace to replace "
               "it, or with existing=merge to update only the fields in this line.");
     /* After a failover, a client recognises its own documents. It cannot compare one that was completed. */
-    error.has_equal = write->draft.completed.text.n > 0;
+    error.has_equal = write->draft.completed.text.n > 0 && operation->record != NULL;
     error.is_equal = error.has_equal &&
                      completed_document_equals(&write->draft.completed, store_record_body(operation->record));
     break;
@@ -177,6 +208,56 @@ void results_begin_response(struct exchange *x, struct import *i) {
   if (x->call->minimal)
     http_response_header(x->response.out, "Preference-Applied", slice_of("return=minimal"));
   response_begin_stream(&x->response, media_name(MEDIA_NDJSON));
+}
+
+void results_announce_retry(struct exchange *x, struct import *i) {
+  if (i->file == NO_FILE) return;
+  struct bytes text = {0};
+  bytes_append_string(&text, "{\"resumed\":{");
+  field_u64(&text, "lines", i->progress.earlier.lines_n);
+  import_progress_append_failed_lines(&i->progress, &text);
+  bytes_append_string(&text, "}}\n");
+  results_begin_response(x, i);
+  response_write_chunk(&x->response, &text);
+}
+
+static void append_counts(const struct import *i, struct bytes *out) {
+  field_u64(out, "created", i->created);
+  field_u64(out, "replaced", i->replaced);
+  if (i->key != NULL || i->file != NO_FILE) field_u64(out, "unchanged", i->unchanged);
+  field_u64(out, "failed", i->failed);
+}
+
+void results_announce_stop(struct exchange *x, struct import *i, const struct error *cause) {
+  struct bytes text = {0};
+  if (i->file != NO_FILE) {
+    bytes_append_string(&text, "{\"interrupted\":{");
+    append_counts(i, &text);
+    bytes_append_string(&text, "}}\n");
+  }
+  results_append_failure(i, &text, i->number + 1, (struct shown_id){0}, cause);
+  results_begin_response(x, i);
+  response_write_chunk(&x->response, &text);
+}
+
+enum api_action results_end_response(struct exchange *x, struct import *i) {
+  results_begin_response(x, i);
+  if (!i->summarizes) return response_end_stream(&x->response);
+
+  struct bytes text = {0};
+  bytes_append_string(&text, "{\"summary\":{");
+  append_counts(i, &text);
+  /* The response of a retry lacks the earlier results. */
+  if (i->progress.earlier.lines_n > 0 && import_progress_knows_failures(&i->progress, i->failed))
+    import_progress_append_failed_lines(&i->progress, &text);
+  if (i->prune != NULL) prune_append_summary(i->prune, &text);
+  if (i->first_revision != 0 && (i->file != NO_FILE || i->prune != NULL))
+    field_u64(&text, "revision", i->first_revision);
+  if (i->is_dry_run) field_bool(&text, "dry_run", true);
+  if (import_file_reader(i) != NULL) import_csv_append_summary(import_file_reader(i), &text);
+  bytes_append_string(&text, "}}\n");
+  response_write_chunk(&x->response, &text);
+  return response_end_stream(&x->response);
 }
 
 void results_respond_batch(struct exchange *x, struct import *i, const struct store_result *result,

@@ -202,9 +202,13 @@ static void append_counts(const struct bulk_delete *d, const char *name, enum ta
   if (is_open) bytes_append_string(out, "}");
 }
 
-void bulk_delete_append_fields(const struct bulk_delete *d, struct bytes *out) {
+void bulk_delete_append_counts(const struct bulk_delete *d, struct bytes *out) {
   append_counts(d, "cascaded", TARGET_DELETED, out);
   append_counts(d, "nulled", TARGET_NULLED, out);
+}
+
+void bulk_delete_append_fields(const struct bulk_delete *d, struct bytes *out) {
+  bulk_delete_append_counts(d, out);
   if (d->is_dry_run) field_bool(out, "dry_run", true);
   if (d->is_dry_run && d->has_needed_parts) field_bool(out, "too_large", true);
 }

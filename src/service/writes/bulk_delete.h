@@ -55,7 +55,9 @@ void bulk_delete_abandon_entry(struct bulk_delete *, struct replica *);
 /* Returns true if the dry run has deleted this document already. */
 bool bulk_delete_has_counted(const struct bulk_delete *, const struct exchange *, struct slice collection,
                              struct slice id);
-/* Appends the fields "cascaded", "nulled", "dry_run" and "too_large", as far as they apply. */
+/* Appends the fields "cascaded" and "nulled", as far as they apply. The second function adds "dry_run" and
+ * "too_large". */
+void bulk_delete_append_counts(const struct bulk_delete *, struct bytes *out);
 void bulk_delete_append_fields(const struct bulk_delete *, struct bytes *out);
 /* Appends the counts of the actions, with those of the entry that is being proposed. Each is 1 byte that is
  * 1 for nulls and 0 for cascades, the collection behind a length of 1 byte, and a number in 8 bytes. */

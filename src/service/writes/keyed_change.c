@@ -19,7 +19,7 @@ static struct slice rest_of(struct reader *r) {
 }
 
 /* A later release may have stored a code that this one does not know. */
-static enum problem problem_of_code(struct slice text) {
+enum problem keyed_change_problem_of_code(struct slice text) {
 #define X(symbol, status, code, title) PROBLEM_##symbol,
   static const enum problem all[] = {API_PROBLEMS(X)};
 #undef X
@@ -49,7 +49,7 @@ struct earlier_attempts keyed_change_look_up(struct keyed_change *k, struct exch
   stored->summary = rest_of(&summary);
 
   if (k->has_ended) {
-    if (code.n > 0) earlier.problem = problem_of_code(code);
+    if (code.n > 0) earlier.problem = keyed_change_problem_of_code(code);
     earlier.state = stored->state == PROGRESS_ENDED && code.n == 0 ? EARLIER_COMPLETED : EARLIER_STOPPED;
   } else if (stored->place.n == 0) {
     earlier.state = EARLIER_STUCK;

@@ -59,6 +59,8 @@ struct earlier_attempts {
 /* Finds the key in the store. If the change has begun, the request takes over its change id and the revision
  * for Coracle-Change, so that all attempts are one change for the undo. */
 struct earlier_attempts keyed_change_look_up(struct keyed_change *, struct exchange *);
+/* Returns the problem whose code a summary has. */
+enum problem keyed_change_problem_of_code(struct slice);
 
 /* ---- Entries ---- */
 

@@ -42,6 +42,7 @@ struct write {
   uint64_t lasts_ms;                 /* the time to live that the request asks for */
   uint64_t line;                     /* the number of its line in the body, or of its candidate */
   bool has_generated_id;             /* the line of an import has no id */
+  bool has_foretold_id;              /* in a dry run, it has got a serial id that nothing reserves */
   bool lacks_id; /* likewise in an import by key, whether the write has found a document or creates one */
   bool is_without_id_field;   /* there, `text` has no field "id" so far, not even null */
   struct serial_id serial_id; /* its number in a serial table; the writer releases it */
@@ -78,7 +79,8 @@ struct bulk_writer {
   const struct new_fields *new_fields; /* set by a filling; not owned */
   bool only_tries;    /* set by the caller: a write that passes its schema is dropped, and joins no batch */
   bool spans_entries; /* set by the caller */
-  bool is_by_key;     /* set by an import by key: no two writes have one document, and see WRITER_UNCHANGED */
+  bool is_by_key; /* set by an import that compares: no two writes have one document, and see WRITER_UNCHANGED
+                   */
   /* The caller of a request with a key sets this (keyed_change.h). It gives the progress to the command of
    * each entry, which has the writes from `start` up to `end`. */
   void (*add_progress)(struct bulk_writer *, const struct exchange *, size_t start, size_t end,
@@ -86,6 +88,8 @@ struct bulk_writer {
   /* A restore or an import by key sets this. It is asked whenever a write's references are checked, and false
    * makes the write a WRITER_VIOLATION. */
   bool (*admits)(const struct exchange *, const struct write *, size_t *budget, struct error *);
+  /* A dry run sets this. It returns true for a parent that counts as stored, whether it is or not. */
+  bool (*assumes_parent)(const struct exchange *, struct slice collection, struct slice id);
   uint64_t names_index;        /* if the caller sets it, writes must pass tables/stale_names.h since then */
   struct write *writes;        /* owned */
   size_t ready_n, n, capacity; /* the first ready_n are the batch; the next one is being prepared */
@@ -143,6 +147,8 @@ struct write *writer_next(const struct bulk_writer *);
 uint8_t *writer_next_copied_text(struct bulk_writer *);
 /* Makes the stored document the base of the next write. Returns that document, or NULL. */
 const struct store_record *writer_load_base(struct bulk_writer *, const struct exchange *);
+/* Prepares the next write from the start, after the caller has changed its text. */
+void writer_restart_next(struct bulk_writer *);
 void writer_drop_next(struct bulk_writer *);
 
 /* Proposes the batch as a COMMAND_BATCH or COMMAND_TRANSACTION, or with any other type its only write.

@@ -191,6 +191,20 @@ static bool has_lost_node(void *context, uint64_t left_ms) {
   return attempt->has_timed_out;
 }
 
+static bool send_long(struct client *client, struct http_client_call call, struct long_attempt *attempt) {
+  call.timeout_ms = DAY_MS;
+  attempt->alive_ms = clock_now_ms();
+  attempt->has_timed_out = false;
+  if (send_watched(client, call, &attempt->probes, has_lost_node, attempt)) return true;
+  return attempt->has_timed_out && client_fail(client, "%s has stopped responding", client->current);
+}
+
+bool retry_send_long(struct client *client, struct http_client_call call, uint64_t silence_max_ms) {
+  struct long_attempt attempt = {.probes = {.client = client, .timeout_ms = clock_stretch_ms(PROBE_MS)},
+                                 .silence_max_ms = silence_max_ms};
+  return send_long(client, call, &attempt);
+}
+
 enum outcome retry_long_request(struct client *client, struct http_client_call call, uint64_t outage_ms,
                                 bool *was_interrupted) {
   enum { OUTAGES_MAX = 20 }; /* a proxy may cut every attempt off before it has achieved anything */
@@ -199,13 +213,9 @@ enum outcome retry_long_request(struct client *client, struct http_client_call c
   struct retry retry = {0};
   size_t outages_n = 0;
   enum outcome outcome;
-  call.timeout_ms = DAY_MS;
   do {
     const uint64_t begin_ms = clock_now_ms();
-    attempt.alive_ms = begin_ms;
-    attempt.has_timed_out = false;
-    if (send_watched(client, call, &attempt.probes, has_lost_node, &attempt)) return OUTCOME_DONE;
-    if (attempt.has_timed_out) client_fail(client, "%s has stopped responding", client->current);
+    if (send_long(client, call, &attempt)) return OUTCOME_DONE;
     if (reply_leaves_doubt(&client->reply)) *was_interrupted = true;
 
     /* A node that only waits for a leader responds sooner. So this one has worked, and a new outage begins.

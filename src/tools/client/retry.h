@@ -46,6 +46,10 @@ enum outcome retry_request_unless_busy(struct client *, struct http_client_call 
 enum outcome retry_long_request(struct client *, struct http_client_call call, uint64_t outage_ms,
                                 bool *was_interrupted);
 
+/* Makes one attempt of such a request, for a caller that chooses the nodes itself. It ends once its node has
+ * answered no probe for `silence_max_ms`, or at once if another node does. */
+bool retry_send_long(struct client *, struct http_client_call call, uint64_t silence_max_ms);
+
 /* The state of a series of attempts, for callers whose request changes between them. */
 struct retry {
   uint64_t until_ms; /* by clock_now_ms() */

@@ -1,41 +1,11 @@
 #include "loader/loader.h"
 
-#include "base/random.h"
 #include "store/counters.h"
+#include "store/seen_keys.h"
 
-#include <inttypes.h>
 #include <sys/random.h>
 #include <time.h>
-
-/* ---- Ids of the file ---- */
-
-struct seen_id {
-  uint64_t hash, line;
-};
-
-static uint64_t hash_id(struct slice id) {
-  struct random hash = {id.n};
-  for (size_t i = 0; i < id.n; i += 8) {
-    uint64_t eight = 0;
-    memcpy(&eight, id.at + i, smaller_of(8, id.n - i));
-    hash.state = random_next(&hash) ^ eight;
-  }
-  return random_next(&hash);
-}
-
-/* Remembers the id by its hash. Returns the earlier line that has this id, or 0 if it is new or may repeat.
- */
-static uint64_t remember_id(struct import_ids *ids, struct slice id, uint64_t line) {
-  struct seen_id *seen = hash_table_find_or_add(&ids->seen, hash_id(id), HASH_LAYOUT(struct seen_id));
-  if (seen->line > 0 && !ids->may_repeat) return seen->line;
-  seen->line = line;
-  return 0;
-}
-
-bool import_id_comes_again(const struct import_ids *ids, struct slice id, uint64_t line) {
-  const struct seen_id *seen = hash_table_find(&ids->seen, hash_id(id), HASH_LAYOUT(struct seen_id));
-  return seen != NULL && seen->line > line;
-}
+#include <xxhash.h>
 
 void import_ids_open(struct import_ids *ids, const char *member, const char *first) {
   *ids = (struct import_ids){0};
@@ -56,7 +26,6 @@ void import_ids_open(struct import_ids *ids, const char *member, const char *fir
 }
 
 void import_ids_close(struct import_ids *ids) {
-  hash_table_close(&ids->seen);
   bytes_close(&ids->member);
   bytes_close(&ids->kept);
 }
@@ -102,11 +71,15 @@ static bool decode_id(struct slice value, struct bytes *id) {
   return true;
 }
 
+struct digest import_id_digest(struct slice id) {
+  return (struct digest){XXH3_64bits(id.at, id.n), 0};
+}
+
 /* True if the field could serve as the id: every document has a string or an integer there, and no two have
  * the same. Leaves the file rewound. */
 bool import_field_is_unique(struct import_source *source, struct slice quoted) {
   struct import_document document;
-  struct import_ids ids = {0};
+  struct seen_keys seen = {0};
   struct bytes id = {0}, why = {0};
   bool is_key = true;
   import_rewind(source);
@@ -114,9 +87,10 @@ bool import_field_is_unique(struct import_source *source, struct slice quoted) {
     struct slice name, value;
     id.n = why.n = 0;
     is_key = document.object.n > 0 && import_member(document.object, quoted, &name, &value) &&
-             decode_id(value, &id) && remember_id(&ids, slice_of_bytes(&id), document.line) == 0;
+             decode_id(value, &id) &&
+             seen_keys_add(&seen, import_id_digest(slice_of_bytes(&id)), document.line) == 0;
   }
-  import_ids_close(&ids);
+  seen_keys_close(&seen);
   bytes_close(&id);
   bytes_close(&why);
   import_rewind(source);
@@ -219,15 +193,6 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
     return false;
   }
   const struct slice decoded = {(const char *)id->data + id_at, id->n - id_at};
-  /* An id may occur only once in the file, except in a merge of JSON. Generated ids cannot repeat. With a
-   * key, the node finds a repeated id. */
-  const uint64_t earlier_line = has_id && !ids->are_optional ? remember_id(ids, decoded, document->line) : 0;
-  if (earlier_line > 0) {
-    bytes_append_string(why, "the id ");
-    terminal_show(decoded, 40, why);
-    bytes_printf(why, " is already used in line %" PRIu64, earlier_line);
-    return false;
-  }
 
   struct bytes id_json = {0};
   if (has_id)

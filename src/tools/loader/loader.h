@@ -4,27 +4,27 @@
  *     extended_json.c  unwraps the values of a file from MongoDB
  *     copy_text.c  recognises JSON whose backslashes a database has doubled
  *     ids.c        finds or makes their ids
- *     merged_ids.c  keeps a merge from copying ids into stored documents
  *     numbers.c    reserves the ids for a serial table
  *     target_schema.c  fetches the collection's schema, by which the file is read
  *     stored_documents.h  fetches the documents that a CSV file is compared with
- *     batch.c      stores them, a batch at a time, also when a node dies meanwhile
- *     key.h        the files that find documents by the key of --by, in place of their ids
- *     dry_run.h    foresees the outcomes, and stores nothing
- *     postponed.c  repeats the documents that refer to later ones
+ *     key.h        the unique index of --by
+ *     target.c     finds the cluster, and makes the small requests
+ *     upload.c     sends the documents as one request, also when a node dies meanwhile
  *     refused.c    writes the documents that were not taken to a file
  *     questions.c  shows the documents at a terminal, and asks what the file leaves open
  *
- * The loader checks each document itself, and sends only objects with an id or a key. So a document whose
- * answer was lost can be sent again: the id or key shows whether it is there. */
+ * The node applies the rules of an import (transfer/import.c). The loader only reads the file, and gives each
+ * document an id or leaves it its key, so that a new run of the command stores nothing twice. */
 #ifndef CORACLE_LOADER_LOADER_H
 #define CORACLE_LOADER_LOADER_H
 
+#include "base/array.h"
 #include "base/hash_table.h"
 #include "base/ulid.h"
 #include "client/retry.h"
 #include "csv/json_rows.h"
 #include "loader/key.h"
+#include "store/unique_digest.h"
 #include "terminal/text_file.h"
 #include "json/text.h"
 
@@ -99,7 +99,8 @@ bool import_check_csv(struct import_source *, struct bytes *why);
 /* Converts the documents of an open JSON file from now on, if the options or the schema ask for it. False:
  * `why` says what is wrong with the options. */
 bool import_convert_json(struct import_source *, struct bytes *why);
-/* Lets a pipe be read twice. Its beginning must still be in memory. False: `why` has the reason. */
+/* Lets a pipe be read again, as each retry must. Its beginning must still be in memory. False: `why` has the
+ * reason. */
 bool import_spool(struct import_source *, struct bytes *why);
 void import_close(struct import_source *);
 /* Finds the next document, which lives until the next call. If it is no object, `why` gets the reason. False:
@@ -152,126 +153,56 @@ struct import_ids {
   uint64_t next_number;    /* 0 until they are reserved */
   uint64_t missing_n;      /* documents that have yet to get one */
   uint64_t greatest_given; /* of the file's own ids */
-
-  struct hash_table seen; /* the ids so far, by their hashes */
 };
 
 /* `member` is NULL for "id", `first` is a ULID, a serial id, or NULL for new ones. */
 void import_ids_open(struct import_ids *, const char *member, const char *first);
 void import_ids_close(struct import_ids *);
 /* Appends the document to `text` with its id as the member "id", in one line, and the decoded id to `id`.
- * False: it has no id, or that of an earlier document; `why` has the reason. */
+ * False: it has no usable id; `why` has the reason. */
 bool import_identify(struct import_ids *, const struct import_document *, struct bytes *id,
                      struct bytes *text, struct bytes *why);
-/* Sets missing_n and greatest_given. Leaves the file rewound, for which a pipe needs import_spool(). */
+struct digest import_id_digest(struct slice id);
+/* Sets missing_n and greatest_given. Leaves the file rewound. */
 void import_count_ids(struct import_ids *, struct import_source *);
-/* Tells whether a document behind that line has had the same id. */
-bool import_id_comes_again(const struct import_ids *, struct slice id, uint64_t line);
 /* Finds the member of that name, which is in quotes; `name` is as the object has it. */
 bool import_member(struct slice object, struct slice quoted, struct slice *name, struct slice *value);
 /* Tells whether all documents of the file have an id in that member, each its own. */
 bool import_field_is_unique(struct import_source *, struct slice quoted);
 
-/* ---- Storing: batch.c ---- */
+/* ---- The cluster: target.c ---- */
 
-enum { IMPORT_STEP_TIMEOUT_MS = 30000 }; /* a node may wait for the next leader before it answers */
+enum {
+  IMPORT_STEP_TIMEOUT_MS = 30000, /* a node may wait for the next leader before it answers */
+  IMPORT_PATIENCE_MS = 20000,     /* for retries that get no further */
+};
 
 enum import_existing { IMPORT_FAIL, IMPORT_REPLACE, IMPORT_MERGE };
 
-enum import_outcome {
-  IMPORT_WAITS, /* for an answer */
-  IMPORT_CREATED,
-  IMPORT_REPLACED,
-  IMPORT_UNCHANGED, /* the same document was there */
-  IMPORT_REFUSED,
-  IMPORT_OUTCOMES,
-};
-
-struct import_span {
-  size_t at, n; /* of batch->text */
-};
-
-struct import_item {
-  uint64_t line;                            /* of the file */
-  struct import_span source, id, text, why; /* as in the file; decoded; as it is sent; why it was refused */
-  enum import_outcome outcome;
-  bool lacks_usable_id;     /* its id or key is missing, invalid, or used earlier in the file */
-  bool lacks_parent;        /* it was refused, since it refers to a missing document of its own collection */
-  bool lacks_number;        /* in a dry run: its id only stands for one that a real run would reserve */
-  bool is_answered;         /* the last request with it has told what became of it */
-  bool may_be_stored;       /* an earlier request with it has not */
-  bool exists;              /* FAIL: a document with its id is there; or one with its key */
-  bool is_held_back;        /* the next request leaves it out */
-  bool differs_from_stored; /* REPLACE: likewise, and it was another one */
-
-  /* Only with a key. */
-  struct digest key;
-  bool is_looked_up; /* `exists` is known */
-};
-
-/* All zero: empty. */
-struct import_batch {
-  struct bytes text;         /* owned */
-  struct import_item *items; /* owned */
-  size_t n, capacity;
-};
-
-static inline struct slice import_slice(const struct import_batch *batch, struct import_span span) {
-  return (struct slice){(const char *)batch->text.data + span.at, span.n};
-}
-
-bool import_batch_is_full(const struct import_batch *);
-struct import_item *import_batch_add(struct import_batch *);
-/* Copies the text into the batch. */
-struct import_span import_batch_keep(struct import_batch *, struct slice text);
-void import_batch_close(struct import_batch *);
-
-struct import_target;
-/* Takes the node's result for an item that waits. */
-typedef void import_result_handler(struct import_target *, struct import_item *, uint64_t status,
-                                   struct slice result);
-
-/* The collection, and the way to it. The caller sets the first five. */
+/* The collection, and the way to it. The caller sets the first three. */
 struct import_target {
   struct client *client; /* not owned */
   const char *collection;
-  enum import_existing existing;
   uint8_t seed[JSON_SEED_BYTES];
-  uint64_t total; /* documents of the file; 0: unknown */
 
-  bool keeps_timestamps; /* --keep-timestamps */
-  uint64_t done;         /* documents that have an outcome */
-  struct progress progress;
   bool is_serial;              /* the collection is a table with serial ids */
-  size_t document_bytes_max;   /* the nodes' limit */
   const struct schema *schema; /* not owned; the collection's; may be NULL */
-  struct dry_run *dry_run;     /* not owned; NULL: documents are stored */
   char cluster_id[40];
-  uint64_t revision;          /* of one of its writes, for `coracle undo`; or 0 */
-  uint64_t fields_since;      /* the revision when the input began; see FIELDS_SINCE_FORMAT */
-  bool has_abandoned_attempt; /* the last attempt has no response, and may still arrive */
+  uint64_t fields_since; /* the revision when the input began; see FIELDS_SINCE_FORMAT */
 
-  /* The batch under way. */
-  struct import_batch *batch;          /* not owned */
-  size_t asked_first, asked_end;       /* items that are looked up */
-  size_t *sent, sent_n, sent_capacity; /* owned; the item of each line of the body */
-  struct bytes body;                   /* owned */
-  size_t body_at;                      /* bytes of it that have left */
-  import_result_handler *take_result;  /* of the request under way */
-  struct bytes line;                   /* owned; the line of the answer that is coming */
-
-  struct import_key *key; /* not owned; NULL: documents are found by their ids */
-  bool cannot_continue;   /* the last failure would come again at any node */
-  struct bytes id_advice; /* owned; for a row whose id contradicts its key */
+  const struct import_key *key; /* not owned; NULL: documents are found by their ids */
+  struct bytes id_advice;       /* owned; for a row whose id contradicts its key */
+  bool prunes;                  /* the request has prune=true */
+  uint64_t done, total;         /* documents, for `progress`; a total of 0 is unknown */
+  struct progress progress;
 };
 
 /* Looks for the cluster and its leader. False: client->error has the reason. */
 bool import_find_cluster(struct import_target *);
-/* Stores the documents of the batch that wait. While no node answers, or there is no leader, it asks one
- * after the other. False: some still wait, since no node has taken them, or the user has ended the import;
- * client->error has the reason. */
-bool import_store(struct import_target *, struct import_batch *);
-/* Sends a write with an idempotency key in the same way. The response is in client->reply. */
+/* Pauses, and goes on to the next node of that cluster that answers. */
+void import_switch_node(struct import_target *);
+/* Sends a read, or a write with an idempotency key. While no node answers, or there is no leader, it asks one
+ * after the other. The response is in client->reply. False: client->error has the reason. */
 bool import_request(struct import_target *, struct http_client_call);
 /* Reads one page of the collection in the same way. `fields` are the read's, without braces and path. Returns
  * the result, which has an array "documents", and lives until the next request. Null: client->error has the
@@ -279,55 +210,54 @@ bool import_request(struct import_target *, struct http_client_call);
 struct slice import_read_list(struct import_target *, struct slice fields);
 /* Likewise, but the result also has the "count" of all matches. */
 struct slice import_read_counted_list(struct import_target *, struct slice fields);
-void import_target_close(struct import_target *);
 
-/* For upsert.c and dry_run.c. */
-void import_set_outcome(struct import_target *, struct import_item *, enum import_outcome);
-void import_refuse_item(struct import_target *, struct import_item *, struct slice why);
-/* Settles an item whose id exists, unless it has to replace a different document. */
-void import_take_comparison(struct import_target *, struct import_item *, bool is_equal);
-/* Handles the node's problem for one document. The item is refused, or keeps waiting for a comparison or a
- * retry. */
-void import_take_failure(struct import_target *, struct import_item *, uint64_t status, struct slice problem);
-import_result_handler import_take_success;
-/* Appends the parameters that say how documents are written. */
-void import_append_write_parameters(const struct import_target *, struct bytes *query);
-/* Posts the waiting items that are not held back as one NDJSON import, and hands over each line's result as
- * it arrives. Returns false if the request as a whole fails. */
-bool import_post_items(struct import_target *, const char *query, import_result_handler *);
-/* Notes which items the last such request may have stored unnoticed. */
-void import_note_unanswered(struct import_target *, bool is_request_answered);
-
-/* From now on Ctrl+C ends the import behind the batch that is under way, and a second one at once. */
+/* From now on Ctrl+C ends the import behind the lines that were sent, and a second one at once. */
 void import_catch_signals(void);
 bool import_is_interrupted(void);
 /* Ends the process by the signal that has ended the import, if any, so that a shell's loop ends, too. */
 void import_end_by_signal(void);
 
-/* ---- Storing by a key: upsert.c ---- */
+/* ---- Sending the documents: upload.c ---- */
 
-/* Makes one attempt for the items of target->batch that wait. Returns false if a request has failed. */
-bool import_try_by_key(struct import_target *);
+enum import_next { IMPORT_NEXT_LINE, IMPORT_NEXT_END, IMPORT_NEXT_FAILED };
+
+/* The body of the request. It must be the same after each rewind. */
+struct import_lines {
+  void *context;
+  void (*rewind)(void *context);
+  /* Appends the next line, without its line break. */
+  enum import_next (*next)(void *context, struct bytes *out);
+};
+
+struct import_rejection {
+  uint64_t line;       /* of the body, from 1 on */
+  uint64_t other_line; /* the earlier one with the same id or key, or 0 */
+  size_t reason_at;    /* in result->reasons; 0 with `other_line`, and if the reason was lost */
+};
+
+/* All zero at first. */
+struct import_result {
+  struct bytes summary; /* the node's counts, also of an interruption, in JSON; owned; may be empty */
+  /* By their lines. They are fewer than the summary counts if a node has died with very many results. */
+  ARRAY_OF(struct import_rejection) rejections;
+  struct bytes reasons;            /* owned */
+  struct hash_table known_reasons; /* their places, by their hashes */
+  struct bytes first_rejected_id;  /* owned; empty if it is unknown */
+};
+
+/* Posts the lines to the path, which has the parameter `file`. Returns true if the node has answered them
+ * all. Otherwise the lines have failed, the user has ended the import, or client->error has the reason. */
+bool import_upload(struct import_target *, const char *path, const struct import_lines *,
+                   struct import_result *);
+/* The rejection has no `other_line`. */
+const char *import_reason_of(struct import_result *, const struct import_rejection *);
+void import_result_close(struct import_result *);
 
 /* ---- Serial ids: numbers.c ---- */
 
 /* Reserves ids->missing_n numbers, and sets ids->next_number unless --first-id has. A dry run reserves
  * nothing. False: client->error has the reason. */
-bool import_reserve_numbers(struct import_target *, struct import_ids *);
-
-/* ---- Documents that refer to later ones: postponed.c ---- */
-
-/* All zero: none. */
-struct import_postponed {
-  struct import_batch *batches; /* owned */
-  size_t n, capacity;
-};
-
-/* Keeps a copy of an item that lacks its parent. */
-void import_postpone(struct import_postponed *, const struct import_batch *, const struct import_item *);
-/* Sends them again while that stores any. The others stay refused. Fails as import_store() does. */
-bool import_store_postponed(struct import_postponed *, struct import_target *, const struct import_ids *);
-void import_postponed_close(struct import_postponed *);
+bool import_reserve_numbers(struct import_target *, struct import_ids *, bool is_dry_run);
 
 /* ---- The collection's schema: target_schema.c ---- */
 

@@ -9,7 +9,18 @@
 
 #include <inttypes.h>
 
-bool import_reserve_numbers(struct import_target *target, struct import_ids *ids) {
+/* A dry run needs ids only to check the documents, so any will do that neither the file nor the table has. */
+static bool choose_free_numbers(struct import_target *target, struct import_ids *ids) {
+  const struct slice page =
+      import_read_list(target, slice_of("\"sort\":\"-id\",\"fields\":\"id\",\"limit\":1"));
+  struct json_cursor documents = elements_of(page, "documents");
+  struct slice last;
+  const uint64_t greatest_stored = json_next_element(&documents, &last) ? number_of(last, "id") : 0;
+  ids->next_number = 1 + (greatest_stored > ids->greatest_given ? greatest_stored : ids->greatest_given);
+  return json_type(page) == JSON_OBJECT;
+}
+
+bool import_reserve_numbers(struct import_target *target, struct import_ids *ids, bool is_dry_run) {
   struct client *client = target->client;
   const bool resumes = ids->next_number != 0;
   if (resumes &&
@@ -18,11 +29,7 @@ bool import_reserve_numbers(struct import_target *target, struct import_ids *ids
                        "--first-id must be greater than all ids in the file, and leave room for the other "
                        "documents. Pass the id that the interrupted import printed, or leave the option out");
 
-  /* A dry run needs ids only to check the documents, so any that the file lacks will do. */
-  if (target->dry_run != NULL) {
-    if (!resumes) ids->next_number = ids->greatest_given + 1;
-    return true;
-  }
+  if (is_dry_run) return resumes || choose_free_numbers(target, ids);
 
   /* A resumed import has its numbers, but the cluster may have been restored from an earlier backup since. */
   const uint64_t after = resumes ? ids->next_number + ids->missing_n - 1 : ids->greatest_given;

@@ -530,7 +530,7 @@ bool import_spool(struct import_source *source, struct bytes *why) {
   } while (error == 0 && has_more);
   if (error != 0)
     bytes_printf(why,
-                 "serial ids need a temporary copy of the input in %s: %s. Set TMPDIR to another folder, or "
+                 "the import needs a temporary copy of its input in %s: %s. Set TMPDIR to another folder, or "
                  "import from a file",
                  folder, strerror(error));
   const bool is_copied = error == 0 && check_file(source, why);

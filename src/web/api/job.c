@@ -185,7 +185,7 @@ static bool require_job_fits(struct exchange *x) {
   struct bytes remedy = {0};
   if (x->call->job_kind == JOB_IMPORT) {
     problem = PROBLEM_TABLE_TOO_LARGE;
-    bytes_append_string(&remedy, "Send it in parts, as `coracle import` does");
+    bytes_append_string(&remedy, "Send it in parts, or use `coracle import`");
     x->response.keep_alive = false;
     x->call->keep_alive = false;
   } else if (x->call->job->advise != NULL) {

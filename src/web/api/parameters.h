@@ -25,10 +25,9 @@ static inline struct slice parameter_text(const struct exchange *x, const char *
 static inline bool parameter_is_given(const struct exchange *x, const char *name) {
   return parameter_text(x, name).at != NULL;
 }
-/* Returns true for an import that only looks documents up. It needs no right to write, and no space. */
-static inline bool request_only_finds(const struct exchange *x) {
-  return x->route != NULL && (x->route->flags & ROUTE_MAY_FIND) != 0 && parameter_is_given(x, "find");
-}
+/* Returns true for an import that only looks documents up, or for a dry run of NDJSON. It needs no right to
+ * write, and no space. */
+bool request_only_reads(const struct exchange *);
 static inline bool parameter_equals(const struct exchange *x, const char *name, const char *value) {
   return slice_is(parameter_text(x, name), value);
 }

@@ -93,6 +93,7 @@ struct store_record;
   X(WRITE_CONFLICT, 409, "write_conflict", "The write conflicts with concurrent writes")                     \
   X(STALE_ATTEMPT, 409, "stale_attempt", "The attempt has an old stamp or number")                           \
   X(CHANGE_INCOMPLETE, 409, "change_incomplete", "The change by filter has stopped part of the way")         \
+  X(PRUNE_REFUSED, 409, "prune_refused", "The import may not delete the documents that it lacks") \
   X(DOCUMENT_CHANGED, 409, "document_changed", "The claimed document has changed since the first request")   \
   X(TRANSACTION_FAILED, 409, "transaction_failed", "An operation failed, so the transaction had no effect")  \
   X(PRECONDITION_FAILED, 412, "precondition_failed", "The precondition does not hold")                       \
@@ -166,6 +167,7 @@ struct error {
   const char *rule;                         /* the schema's keyword that is violated or refused, or NULL */
   char path[PROBLEM_PATH_BYTES_MAX]; /* with `rule`: a JSON pointer to the place, without a final NUL */
   size_t path_bytes;
+  uint64_t other_line;      /* of an import: the earlier line with the same id or key, or 0 */
   bool has_equal, is_equal; /* of an import's line: the document that exists is the same */
   bool has_write, has_overlay_entry;
   size_t write, overlay_entry; /* the index among ordered writes, and of their entry in an overlay */

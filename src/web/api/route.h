@@ -46,6 +46,7 @@ struct parameter {
   const char *allowed;    /* describes the valid values; follows "it can be" in the error message */
   const char *body_types; /* Content-Types with which the parameter may be used; NULL means all */
   const char *wrong_type; /* follows "The parameter NAME" in the error for any other Content-Type */
+  bool may_repeat;
   /* Optionally validates or parses the value further. Returns false if it has rejected the request. */
   bool (*read)(struct exchange *, struct slice name, struct slice value);
 };

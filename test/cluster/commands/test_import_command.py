@@ -266,7 +266,8 @@ def test_the_leader_is_lost_and_the_user_stops(make_cluster, tmp_path):
     count = 20_000
     trio = make_cluster(3).start()
     leader, followers = trio.wait_formed()
-    (tmp_path / "ticks.ndjson").write_text("".join(f'{{"tick":{i}}}\n' for i in range(count)))
+    note = "x" * 1000  # so that the file does not fit into the buffers of a connection
+    (tmp_path / "ticks.ndjson").write_text("".join(f'{{"tick":{i},"note":"{note}"}}\n' for i in range(count)))
 
     def begin(node, collection):
         options = ["--node", node.address, "--new-ids", "--collection", collection]
@@ -275,7 +276,7 @@ def test_the_leader_is_lost_and_the_user_stops(make_cluster, tmp_path):
         wait_until(
             "many are stored",
             lambda: stored.update((c["name"], c["count"]) for c in node.get("/v1/collections").json())
-            or stored.get(collection, 0) > 5000,
+            or stored.get(collection, 0) > 1000,
         )
         return command
 

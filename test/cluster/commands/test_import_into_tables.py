@@ -11,7 +11,6 @@ from urllib.parse import urlencode
 import process
 import pytest
 from cluster import Maker
-from commands.test_bulk_commands import Proxy
 
 Json = dict[str, Any]
 TEXT, NUMBER, INTEGER, BOOLEAN = ({"type": [name, "null"]} for name in ("string", "number", "integer", "boolean"))
@@ -237,7 +236,7 @@ def test_a_dry_run_shows_which_rows_get_a_copy_of_the_id(server: Any, tmp_path: 
         assert [row["document"].get("v") for row in rows] == copies
 
 
-def test_a_merge_looks_up_many_ids_and_keeps_the_values_of_the_file(server: Any, tmp_path: Path) -> None:
+def test_a_merge_of_many_ids_keeps_the_values_of_the_file(server: Any, tmp_path: Path) -> None:
     table = Table(server, tmp_path).declare("v", v={"type": "string"}, n=INTEGER)
     names = [f"member{i:04}@example.org" for i in range(1000)]
     table.post(as_json([{"id": name, "v": "stored"} for name in names[::2]]), {})
@@ -246,21 +245,6 @@ def test_a_merge_looks_up_many_ids_and_keeps_the_values_of_the_file(server: Any,
     table.load(as_json([{"V": "x" * 9000}, *rows]), id="V", existing="merge")
     expected = ["given"] + [name if i % 2 else "stored" for i, name in enumerate(names)][1:]
     assert [row["v"] for row in table.documents("limit=1000")] == expected
-
-
-def test_a_merge_without_its_look_up_overwrites_nothing(server: Any, tmp_path: Path, fake_node: Any) -> None:
-    class WithoutLookUp(Proxy):
-        def get(self, request: tuple[str, str], default: Any) -> tuple[int, str, dict[str, str]]:
-            if request[0] == "POST" and request[1] != "/v1/reads":  # this proxy reads no chunks
-                return 307, "", {"Location": f"http://{server.address}{request[1]}", "Connection": "close"}
-            return (403, "", {}) if "id:in" in request[1] else super().get(request, default)
-
-    table = Table(server, tmp_path).declare("v", v={"type": "string"}, n=INTEGER)
-    table.post(as_json([{"id": "old", "v": "stored"}]), {})
-    proxy = WithoutLookUp(fake_node("p"), server, lambda _: False)
-    words = ("-", "--collection", table.name, "--id=v", "--existing=merge", "--node", proxy.address)
-    told = process.run(tmp_path, "import", *words, input="v,n\nold,1\n", status=0).stderr
-    assert "look-up" in told and table.documents() == [{"id": "old", "v": "stored", "n": 1}]
 
 
 @WAYS_WITH_ID

@@ -4,15 +4,14 @@
  *     import.c       the command
  *     options.c      its options
  *     file_check.c   settles how the file is read, and where its ids come from
+ *     lines.c        makes the lines of the request, and finds the rejected ones in the file
  *     key_choice.c   finds the index that --by names, or proposes one
  *     dump_advice.c  says how to load a dump of SQL statements
  *     report.c       prints the result */
 #ifndef CORACLE_CMD_IMPORT_COMMAND_H
 #define CORACLE_CMD_IMPORT_COMMAND_H
 
-#include "loader/dry_run.h"
 #include "loader/loader.h"
-#include "loader/merged_ids.h"
 #include "terminal/options.h"
 
 enum { IMPORT_REASONS_SHOWN = 10 };
@@ -32,6 +31,8 @@ struct import_options {
   bool uuid_hyphens, dry_run;
   bool keep_timestamps;
   bool prune;
+  struct option_arguments where;
+  const char *max_delete; /* a number, which may be 0 */
   bool yes;
   const char *file;
 };
@@ -49,13 +50,12 @@ struct import {
   struct import_ids ids;
   struct import_key key;
   const struct csv_column *key_columns[INDEX_FIELDS_MAX]; /* of a CSV file, for each field of the key */
-  struct dry_run dry_run;
   struct bytes field_names; /* owned; see import_list_field_names(); only for a file without ids */
   struct import_target target;
-  struct schema *schema; /* owned; the collection's; may be NULL */
-  struct import_batch batch;
-  struct merged_ids merged_ids;
-  struct import_postponed postponed;
+  struct schema *schema;       /* owned; the collection's; may be NULL */
+  struct import_ids first_ids; /* `ids` before the first line; it owns nothing */
+  struct bytes scratch;        /* owned; it saves an allocation for each line */
+  struct import_result result;
   struct import_refused refused;
   bool keeps_refused; /* its files are complete */
   struct client client;
@@ -63,9 +63,9 @@ struct import {
   char *id;                /* owned; what the user has answered */
   struct bytes collection; /* owned; with a NUL */
   char first_id[ULID_CHARACTERS + 1];
-  uint64_t outcomes[IMPORT_OUTCOMES]; /* documents that had each */
-  unsigned wrappers;                  /* the kinds that import_find_wrappers() has found */
-  struct bytes reasons;               /* owned; the first lines that were not taken */
+  char confirmed_deletes[U64_DIGITS_MAX + 1]; /* the number that the user has agreed to */
+  unsigned wrappers;                          /* the kinds that import_find_wrappers() has found */
+  struct bytes reasons;                       /* owned; the first lines that were not taken */
 };
 
 /* ---- file_check.c ---- */
@@ -78,6 +78,17 @@ bool import_check_file(struct import *);
 bool import_refuse_file(const struct import *, const char *why);
 /* Returns true, or prints why the file could not be read to its end. */
 bool import_check_file_was_read(const struct import *);
+
+/* ---- lines.c ---- */
+
+/* Like import_next(), and notes what deserves a warning. */
+bool import_next_document(struct import *, struct import_document *, struct bytes *why);
+/* Returns the lines of the request. Serial ids must be reserved by now. */
+struct import_lines import_lines_of(struct import *);
+/* Returns false, and prints the first refusal, if the first documents show that the whole file is misread. */
+bool import_check_first_lines(struct import *);
+/* Reads the file again, and gives the documents that import->result rejects to import->refused. */
+void import_collect_refused(struct import *);
 
 /* ---- key_choice.c ---- */
 
@@ -108,6 +119,10 @@ void import_append_connection(const struct import_options *, struct bytes *out);
 /* If documents were refused: completes their file, and prints the first reasons and how to import them after
  * a correction. */
 void import_report_refused(struct import *);
+/* Prints why the prune has not deleted all documents that the file lacks. False: it has no such problem. */
+bool import_report_prune_problem(const struct import *);
+/* Appends what the prune of the last request deletes, such as "2 deleted, 5 set to null in orders". */
+void import_describe_deletes(const struct import *, struct bytes *out);
 /* Says how to go on with an import that has stopped. */
 void import_print_resume_command(const struct import *);
 /* Prints the count of each outcome to standard output, as a line of text or a JSON object. */

@@ -54,7 +54,8 @@ bool import_open_file(struct import *import) {
   bool is_open = import_open(&import->source, import->options.file, &import->reading, &why);
   if (is_open) {
     note_revision_of_pipe(import);
-    is_open = import_detect_form(&import->source, &why) && !import_advise_on_sql_dump(import, &why);
+    is_open = import_detect_form(&import->source, &why) && !import_advise_on_sql_dump(import, &why) &&
+              import_spool(&import->source, &why);
   }
   if (!is_open) import_refuse_file(import, bytes_text(&why));
   bytes_close(&why);
@@ -219,8 +220,6 @@ static bool check_first_document(struct import *import, bool *has_id) {
   import_rewind(&import->source);
   import->field_names.n = 0;
   if (!*has_id) import_list_field_names(&import->source, &import->field_names);
-  /* A pipe has kept its first lines in memory only for this rewind. */
-  import->source.keeps_begin = false;
   bytes_close(&ignored);
   return is_importable;
 }
@@ -273,10 +272,6 @@ static bool check_file_and_find_target(struct import *import, bool *has_id) {
 
 /* New numbers lie above all ids of the file, so it is read twice. */
 static bool count_serial_ids(struct import *import) {
-  struct bytes why = {0};
-  const bool is_spooled = import_spool(&import->source, &why) || import_refuse_file(import, bytes_text(&why));
-  bytes_close(&why);
-  if (!is_spooled) return false;
   import_count_ids(&import->ids, &import->source);
   import->ids.generates_ids = import->ids.missing_n > 0;
   return import_check_file_was_read(import);
@@ -329,9 +324,9 @@ static bool choose_ids(struct import *import, bool has_id) {
     open_ids(import, id);
     return choose_key(import);
   }
-  if (is_serial && options->existing != IMPORT_MERGE) generates_ids = true;
+  if (is_serial && options->existing != IMPORT_MERGE && !options->prune) generates_ids = true;
   /* The user is asked only if neither the file nor an option decides. The answer NULL means generated ids. */
-  if (import->is_interactive && lacks_ids && !generates_ids) {
+  if (import->is_interactive && lacks_ids && !generates_ids && !options->prune) {
     bool is_answered;
     import->id = import_ask_id(&import->source, slice_of_bytes(&import->field_names), &is_answered);
     if (!is_answered) return false;
@@ -343,7 +338,7 @@ static bool choose_ids(struct import *import, bool has_id) {
   }
   open_ids(import, id);
   import->ids.generates_ids = generates_ids;
-  import->ids.cannot_be_generated = options->existing == IMPORT_MERGE;
+  import->ids.cannot_be_generated = options->existing == IMPORT_MERGE || options->prune;
   /* Several lines of JSON may be merged into one document. In a sheet, a repeated id is a mistake. */
   import->ids.may_repeat = options->existing == IMPORT_MERGE && import->source.form != IMPORT_CSV;
   /* With this id, an interrupted import can generate the same ids again. */

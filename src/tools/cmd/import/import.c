@@ -1,9 +1,9 @@
 /* `coracle import` stores the documents of a file. */
 #include "cmd/import/command.h"
 
+#include "client/reply.h"
 #include "cmd/commands.h"
 #include "cmd/sqlite/sqlite.h"
-#include "csv/id_copy.h"
 #include "requests/undo_offer.h"
 #include "terminal/clock.h"
 #include "terminal/question.h"
@@ -18,7 +18,7 @@ enum { PROGRESS_AFTER_MS = 300 };
 /* Serial ids are reserved only once the user has agreed, since unused ones leave a gap. */
 static bool reserve_numbers(struct import *import) {
   if (import->ids.missing_n == 0) return true;
-  if (!import_reserve_numbers(&import->target, &import->ids)) {
+  if (!import_reserve_numbers(&import->target, &import->ids, import->options.dry_run)) {
     client_print_error(&import->client);
     return false;
   }
@@ -28,19 +28,16 @@ static bool reserve_numbers(struct import *import) {
   return true;
 }
 
-static bool next_document(struct import *import, struct import_document *document, struct bytes *why) {
-  if (!import_next(&import->source, document, why)) return false;
-  if (import->source.form == IMPORT_CSV) return true;
-  import_note_backslashes(&import->backslashes, &import->source, document);
-  if (document->object.n > 0)
-    import->wrappers |= import_find_wrappers(document->object, slice_of_bytes(&import->ids.member));
-  return true;
-}
-
 /* Returns the quoted field that gets a copy of the id, or an empty text. */
 static struct slice id_copy_field(const struct import *import) {
   const bool is_csv = import->source.form == IMPORT_CSV;
   return slice_of_bytes(is_csv ? &import->source.csv.columns.kept_id : &import->ids.kept);
+}
+
+static bool confirm(const char *question, enum question_default answer) {
+  if (question_confirm(question, answer)) return true;
+  fputs("coracle import: nothing was stored\n", stderr);
+  return false;
 }
 
 /* Prints what will be stored where. At a terminal it also shows a preview, and returns false unless the user
@@ -55,7 +52,7 @@ static bool announce_and_confirm(struct import *import) {
     import->target.total = source->csv.documents;
     csv_describe(&source->csv, &text);
   } else if (import->is_interactive) {
-    for (; next_document(import, &document, &text); text.n = 0) import->target.total++;
+    for (; import_next_document(import, &document, &text); text.n = 0) import->target.total++;
     import_rewind(source);
     bytes_printf(&text, "%s documents", GROUPED(import->target.total));
   }
@@ -63,8 +60,6 @@ static bool announce_and_confirm(struct import *import) {
   import_warn_of_lost_keys(source, &text);
   bytes_printf(&text, "Importing into the collection %s at %s\n", import->target.collection,
                import->client.current);
-  if (import->options.dry_run)
-    bytes_append_string(&text, "This is a dry run. It does not check unique indexes and references\n");
   import_describe_matching(import, &text);
   if (import->options.existing == IMPORT_MERGE && id_copy_field(import).n > 0) {
     bytes_append_string(&text, "Only new documents also get their id in the field ");
@@ -83,156 +78,109 @@ static bool announce_and_confirm(struct import *import) {
   import_warn_of_doubled_backslashes(import);
   /* For CSV, the description of the columns has had these. */
   if (source->form != IMPORT_CSV) import_print_warnings(import);
-  if (import->options.dry_run || question_confirm("Store them?", QUESTION_DEFAULT_YES)) return true;
-  fputs("coracle import: nothing was stored\n", stderr);
-  return false;
+  /* A prune asks later, when it knows its count. */
+  return import->options.dry_run || import->options.prune || confirm("Store them?", QUESTION_DEFAULT_YES);
 }
 
-/* Applies the rules for a copy of the id to the batch's last item. `object` is that document as it was read,
- * and `json` as it will be sent. */
-static void check_id_copy(struct import *import, struct slice object, struct bytes *json) {
-  const struct slice field = id_copy_field(import);
-  if (field.n == 0) return;
-  /* The CSV reader has already checked its own copies. */
-  if (import->source.form != IMPORT_CSV) {
-    const bool is_value_of_file = !slice_equal(field, slice_of_bytes(&import->ids.member)) &&
-                                  import_member(object, field, &(struct slice){0}, &(struct slice){0});
-    if (is_value_of_file) return;
-    json->n = id_copy_remove_if_invalid(json->data, json->n, field, import->schema, import->source.seed,
-                                        &(size_t){SIZE_MAX});
+/* ---- The request ---- */
+
+static void append_path(const struct import *import, bool is_dry_run, struct bytes *path) {
+  static const char *const existing[] = {
+      [IMPORT_FAIL] = "fail", [IMPORT_REPLACE] = "replace", [IMPORT_MERGE] = "merge"};
+  const struct import_options *options = &import->options;
+  struct bytes text = {0};
+  bytes_printf(path, "/v1/collections/%s?file=%s", import->target.collection,
+               import->source.form == IMPORT_CSV ? "csv" : "json");
+  if (import->target.key != NULL) {
+    bytes_append_slice(&text, slice_of_bytes(&import->key.index));
+    add_parameter(path, slice_of("by"), bytes_text(&text));
   }
-  if (import->options.existing == IMPORT_MERGE) *ARRAY_PUSH(import->merged_ids.items) = import->batch.n - 1;
-}
-
-/* Replaces the batch's contents by the file's next documents, up to a limit of count and size. The batch is
- * empty at the end of the file. */
-static void read_batch(struct import *import) {
-  struct import_batch *batch = &import->batch;
-  struct import_document document;
-  struct bytes why = {0}, id = {0}, json = {0};
-  const bool invents_numbers = import->options.dry_run && import->options.first_id == NULL;
-  batch->n = batch->text.n = import->merged_ids.items.n = 0;
-  while (!import_batch_is_full(batch) && next_document(import, &document, &why)) {
-    struct import_item *item = import_batch_add(batch);
-    const bool is_object = document.object.n > 0;
-    item->line = document.line;
-    const uint64_t missing_before = import->ids.missing_n;
-    item->lacks_usable_id = is_object && !import_identify(&import->ids, &document, &id, &json, &why);
-    item->lacks_number = invents_numbers && import->ids.missing_n < missing_before;
-    if (is_object && !item->lacks_usable_id && import->target.key != NULL)
-      item->lacks_usable_id =
-          !import_key_take(&import->key, slice_of_bytes(&json), item->line, &item->key, &why);
-    /* Only objects with an id or key are sent. Others stay in the batch, to be reported in the file's order.
-     */
-    if (!is_object || item->lacks_usable_id) {
-      item->outcome = IMPORT_REFUSED;
-      import->target.done++;
-    } else {
-      check_id_copy(import, document.object, &json);
-    }
-    /* The batch needs copies, since the next document reuses these buffers. */
-    item->source = import_batch_keep(batch, document.source);
-    item->id = import_batch_keep(batch, slice_of_bytes(&id));
-    item->text = import_batch_keep(batch, slice_of_bytes(&json));
-    item->why = import_batch_keep(batch, slice_of_bytes(&why));
-    why.n = id.n = json.n = 0;
+  add_parameter(path, slice_of("existing"), existing[options->existing]);
+  if (options->keep_timestamps) add_parameter(path, slice_of("timestamps"), "keep");
+  if (is_dry_run) add_parameter(path, slice_of("dry_run"), "true");
+  if (id_copy_field(import).n > 0) {
+    text.n = 0;
+    json_decode(id_copy_field(import), &text);
+    add_parameter(path, slice_of("id_copy"), bytes_text(&text));
   }
-  bytes_close(&why);
-  bytes_close(&id);
-  bytes_close(&json);
+  bytes_close(&text);
+
+  if (options->prune) add_parameter(path, slice_of("prune"), "true");
+  add_parameter(path, slice_of("max_delete"), options->max_delete);
+  for (size_t i = 0; i < options->where.n; i++)
+    add_parameter(path, slice_of(is_json_filter(options->where.at[i]) ? "filter" : "where"),
+                  options->where.at[i]);
 }
 
-/* Adds the batch's outcomes to the totals, and writes its refused documents to their file. Unless
- * `is_last_try`, it postpones those that may refer to a later document. */
-static void record_outcomes(struct import *import, const struct import_batch *batch, bool is_last_try) {
-  for (size_t i = 0; i < batch->n; i++) {
-    const struct import_item *item = &batch->items[i];
-    if (item->lacks_parent && !is_last_try) {
-      import_postpone(&import->postponed, batch, item);
-      continue;
-    }
-    import->outcomes[item->outcome]++;
-    if (item->outcome != IMPORT_REFUSED) continue;
-    if (import->options.dry_run)
-      import->refused.n++; /* without a file */
-    else
-      import_refuse(&import->refused, &import->source, import->target.collection, item->line,
-                    import_slice(batch, item->source), import_slice(batch, item->why));
-    /* The first few reasons are also kept for the final message. */
-    if (import->refused.n > IMPORT_REASONS_SHOWN) continue;
-    bytes_printf(&import->reasons, "  line %" PRIu64 ": ", item->line);
-    const size_t begin = import->reasons.n;
-    terminal_show(import_slice(batch, item->why), SIZE_MAX, &import->reasons);
-    /* If the schema wanted a string, the column was probably read as numbers or booleans. But serial ids
-     * cannot be text. */
-    const char *why = bytes_text(&import->reasons) + begin;
-    const bool is_about_id = strstr(why, "an id must be") == why;
-    if (import->source.form == IMPORT_CSV && strstr(why, "must be a string") &&
-        !(is_about_id && import->ids.are_serial))
-      bytes_printf(&import->reasons, "%s To read a column as text, pass --text=COLUMN.",
-                   is_about_id ? "." : "");
-    bytes_append_string(&import->reasons, "\n");
+/* Sets import->result. Returns false, and prints the reason, unless the node has answered the whole file. */
+static bool send_file(struct import *import, bool is_dry_run) {
+  struct import_target *target = &import->target;
+  struct client *client = &import->client;
+  struct bytes path = {0};
+  append_path(import, is_dry_run, &path);
+  import_result_close(&import->result);
+  target->done = 0;
+  target->progress.next_ms = clock_now_ms() + PROGRESS_AFTER_MS;
+  const struct import_lines lines = import_lines_of(import);
+  const bool is_whole = import_upload(target, bytes_text(&path), &lines, &import->result);
+  progress_end(&target->progress);
+  bytes_close(&path);
+
+  /* The index was there when the import began. */
+  if (reply_has_error_code(&client->reply, "unique_index_needed"))
+    client_fail(client, "the unique index %s was removed or changed during the import, but --by needs it",
+                bytes_text(&import->key.index));
+  if (!is_whole && import_check_file_was_read(import) && !import_is_interrupted()) client_print_error(client);
+  client->error[0] = '\0';
+  return is_whole;
+}
+
+static uint64_t count_of(const struct import *import, const char *name) {
+  return number_of(json_or_null(slice_of_bytes(&import->result.summary)), name);
+}
+
+/* The node learns only after the last line that a prune goes too far. A file with the wrong keys would then
+ * be stored already, and would raise the limit of its own next run. So a dry run comes first. */
+static bool try_prune(struct import *import) {
+  if (!send_file(import, true)) return false;
+  if (count_of(import, "lacking") > count_of(import, "max_delete")) {
+    import_report_prune_problem(import);
+    fputs("coracle import: nothing was stored\n", stderr);
+    return false;
   }
+  if (!import->is_interactive) return true;
+
+  struct bytes question = {0};
+  bytes_append_string(&question, "Store them, and delete what the file lacks (");
+  import_describe_deletes(import, &question);
+  bytes_append_string(&question, ")?");
+  const bool is_confirmed = count_of(import, "lacking") == 0 || count_of(import, "failed") > 0
+                                ? confirm("Store them? Nothing will be deleted.", QUESTION_DEFAULT_YES)
+                                : confirm(bytes_text(&question), QUESTION_DEFAULT_NO);
+  bytes_close(&question);
+  /* The user has agreed to no more than this. */
+  snprintf(import->confirmed_deletes, sizeof import->confirmed_deletes, "%" PRIu64,
+           count_of(import, "failed") > 0 ? 0 : count_of(import, "lacking"));
+  import->options.max_delete = import->confirmed_deletes;
+  return is_confirmed;
 }
 
-/* Judges the first batch before anything is sent. Returns false, and prints the first refusal, if the whole
- * file seems to be misread. */
-static bool check_first_batch(const struct import *import) {
-  const struct import_batch *batch = &import->batch;
-  const struct import_item *first_refused = NULL;
-  size_t refused_n = 0, without_id_n = 0;
-  for (size_t i = 0; i < batch->n; i++) {
-    const struct import_item *item = &batch->items[i];
-    if (item->outcome != IMPORT_REFUSED) continue;
-    if (first_refused == NULL) first_refused = item;
-    refused_n++;
-    if (item->lacks_usable_id) without_id_n++;
-  }
-  if (first_refused == NULL) return true;
-  /* If most ids are missing, invalid or repeated, another field probably has the real ones. */
-  const bool has_wrong_id_field = 2 * without_id_n > batch->n;
-  /* A few refusals are listed one by one, even if nothing else is in the file. */
-  const bool has_no_documents = refused_n == batch->n && refused_n > IMPORT_REASONS_SHOWN;
-  if (!has_wrong_id_field && !has_no_documents) return true;
-
-  struct bytes why = {0};
-  bytes_printf(&why, "nothing was stored. Line %" PRIu64 ": ", first_refused->line);
-  terminal_show(import_slice(batch, first_refused->why), SIZE_MAX, &why);
-  if (has_wrong_id_field && import->target.key != NULL) import_advise_on_unusable_keys(import, &why);
-  import_refuse_file(import, bytes_text(&why));
-  bytes_close(&why);
-  return false;
-}
-
-/* Stores the file batch by batch, and prints the result. Returns the exit status: 0 only if every document is
- * stored. */
+/* Stores the file, and prints the result. Returns the exit status: 0 only if every document is stored, and a
+ * prune has deleted all that it should. */
 static int store_file(struct import *import) {
-  bool is_stored = true;
-  import_catch_signals();
-  import->target.progress.next_ms = clock_now_ms() + PROGRESS_AFTER_MS;
-  /* The loop ends with the file, at Ctrl+C, or with a batch that the cluster has not finished. Refused
-   * documents do not end it. */
-  for (bool is_first = true; is_stored; is_first = false) {
-    read_batch(import);
-    if (import->batch.n == 0 || import_is_interrupted()) break;
-    if (is_first && !check_first_batch(import)) {
-      if (!import->is_interactive) import_warn_of_doubled_backslashes(import);
-      return 1;
-    }
-    if (import->target.key != NULL) import_update_id_advice(import);
-    is_stored = merged_ids_remove_copies(&import->merged_ids, &import->target, &import->batch,
-                                         id_copy_field(import)) &&
-                import_store(&import->target, &import->batch);
-    record_outcomes(import, &import->batch, false);
+  const struct import_options *options = &import->options;
+  import->first_ids = import->ids;
+  if (!import_check_first_lines(import)) {
+    if (!import->is_interactive) import_warn_of_doubled_backslashes(import);
+    return 1;
   }
-  if (is_stored) is_stored = import_store_postponed(&import->postponed, &import->target, &import->ids);
-  for (size_t i = 0; i < import->postponed.n; i++)
-    record_outcomes(import, &import->postponed.batches[i], true);
-  progress_end(&import->target.progress);
-  /* An empty batch means the end of the file, unless reading has failed. */
-  const bool is_whole = is_stored && import->batch.n == 0 && !text_file_has_failed(&import->source.file);
-  if (!is_stored && !import_is_interrupted()) client_print_error(&import->client);
-  import_check_file_was_read(import);
+  if (options->prune && !options->dry_run && !try_prune(import)) return 1;
+
+  /* A prune must stop at once, which the end of the process achieves. The same command resumes it. */
+  if (!options->prune) import_catch_signals();
+  const bool is_whole = send_file(import, options->dry_run);
+  /* An unfinished import reports no refusals, since resuming it will refuse those documents again. */
+  if (is_whole) import_collect_refused(import);
   /* At a terminal, these warnings came before the confirmation. */
   if (!import->is_interactive) {
     import_warn_of_extended_json(import);
@@ -240,20 +188,22 @@ static int store_file(struct import *import) {
   }
   if (is_whole && (!import->is_interactive || import->source.form == IMPORT_CSV))
     import_print_warnings(import);
+  const bool has_prune_problem = import_report_prune_problem(import);
 
   /* The last line is the command that the user most likely needs: that for the refused documents, if any. */
-  const bool offers_undo =
-      is_whole && import->target.revision != 0 && import->options.client.output == CLIENT_TEXT;
-  if (offers_undo && import->refused.n > 0) undo_offer_print_write(&import->client, import->target.revision);
-  /* An unfinished import reports no refusals, since resuming it will refuse those documents again. */
+  const uint64_t revision = count_of(import, "revision"), refused_n = count_of(import, "failed");
+  const bool offers_undo = is_whole && revision != 0 && options->client.output == CLIENT_TEXT;
+  if (offers_undo && refused_n > 0) undo_offer_print_write(&import->client, revision);
   if (is_whole) import_report_refused(import);
-  import_print_summary(import);
-  if (!is_whole && !import->options.dry_run) import_print_resume_command(import);
-  if (offers_undo && import->refused.n == 0) undo_offer_print_write(&import->client, import->target.revision);
+  if (import->result.summary.n > 0) import_print_summary(import);
+  if (!is_whole && !options->dry_run) import_print_resume_command(import);
+  if (offers_undo && refused_n == 0) undo_offer_print_write(&import->client, revision);
   const bool is_written = client_flush_stdout(&import->client);
   if (!is_written) client_print_error(&import->client);
-  return is_written && is_whole && import->refused.n == 0 ? 0 : 1;
+  return is_written && is_whole && refused_n == 0 && !has_prune_problem ? 0 : 1;
 }
+
+/* ---- The command ---- */
 
 /* Refuses the options for files of documents, and hands over to cmd/sqlite. Returns the exit status. */
 static int import_database(struct import *import) {
@@ -320,11 +270,9 @@ int import_command(int argc, char **argv) {
   if (!import_open_file(&import)) goto done;
   /* The preview reads the file several times, which a named pipe does not allow. */
   import.is_interactive = import.is_interactive && import.source.is_file;
-  import.target.existing = import.options.existing;
-  import.target.keeps_timestamps = import.options.keep_timestamps;
+  import.target.prunes = import.options.prune;
   memcpy(import.target.seed, import.source.seed, sizeof import.target.seed);
   memcpy(import.reading.csv.seed, import.source.seed, sizeof import.reading.csv.seed);
-  if (import.options.dry_run) import.target.dry_run = &import.dry_run;
   if (import_check_file(&import) && announce_and_confirm(&import) && reserve_numbers(&import))
     status = store_file(&import);
 done:
@@ -332,12 +280,10 @@ done:
   schema_release(import.schema);
   import_ids_close(&import.ids);
   import_key_close(&import.key);
-  dry_run_close(&import.dry_run);
   bytes_close(&import.field_names);
-  import_batch_close(&import.batch);
-  ARRAY_CLOSE(import.merged_ids.items);
-  import_postponed_close(&import.postponed);
-  import_target_close(&import.target);
+  import_result_close(&import.result);
+  bytes_close(&import.scratch);
+  bytes_close(&import.target.id_advice);
   import_refused_close(&import.refused, import.keeps_refused);
   client_close(&import.client);
   bytes_close(&import.collection);

@@ -23,7 +23,7 @@ static void find_index(struct import *import, bool (*fits)(struct import *), str
   struct json_cursor rest = json_open(json_type(list) == JSON_ARRAY ? list : slice_of("[]"));
   while (json_next_element(&rest, &index)) {
     if (!slice_is(text_of(index, "collection", &collection), import->target.collection)) continue;
-    if (import_key_open(&import->key, index, import->schema, import->source.seed)) {
+    if (import_key_open(&import->key, index)) {
       if (fits(import)) break;
       bytes_append_string(others, "\n  --by=");
       shell_word_append(others, slice_of_bytes(&import->key.index));
@@ -317,7 +317,7 @@ bool import_is_by_id(const struct import *import) {
 static bool open_known_key(struct import *import) {
   static const char IDS[] = "{\"member\":\"id\",\"fields\":[\"id\"],\"unique\":true}";
   if (import->key.paths.n > 0) return true;
-  return import_is_by_id(import) && import_key_open(&import->key, slice_of(IDS), NULL, import->source.seed);
+  return import_is_by_id(import) && import_key_open(&import->key, slice_of(IDS));
 }
 
 bool import_find_key(struct import *import) {

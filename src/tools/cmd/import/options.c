@@ -5,6 +5,7 @@
 #include "cmd/csv_options.h"
 #include "cmd/help/texts.h"
 #include "cmd/sqlite/sqlite.h"
+#include "requests/command.h"
 #include "store/counters.h"
 
 static const char *refuse_collection(const void *field) {
@@ -19,6 +20,24 @@ static const char *refuse_first_id(const void *field) {
   return ulid_read_ms(id, strlen(id), &ms)
              ? NULL
              : "is not a 26-character id printed by an earlier import, nor a serial id";
+}
+
+static const char *refuse_max_delete(const void *field) {
+  return slice_to_u64(slice_of(*(const char *const *)field), &(uint64_t){0}) ? NULL : "is not a whole number";
+}
+
+static bool check_prune(const struct import_options *options, struct bytes *why) {
+  if (!options->prune && (options->where.n > 0 || options->max_delete != NULL)) {
+    bytes_append_string(why, "--where and --max-delete only limit what --prune deletes");
+    return false;
+  }
+  if (options->prune && (options->new_ids || options->first_id != NULL)) {
+    bytes_append_string(why,
+                        "--prune needs the file's own ids or --by, so it cannot be combined with --new-ids "
+                        "or --first-id");
+    return false;
+  }
+  return check_filters(&(struct document_options){.where = options->where}, why);
 }
 
 /* Returns false, and appends the reason, if options contradict each other. */
@@ -43,7 +62,7 @@ static bool check_options(const void *values, struct bytes *why) {
                              "--new-ids or --first-id");
     return false;
   }
-  return sqlite_check_timezones(options->csv.timezone, why);
+  return check_prune(options, why) && sqlite_check_timezones(options->csv.timezone, why);
 }
 
 static const struct option OPTIONS[] = {
@@ -78,6 +97,30 @@ static const struct option OPTIONS[] = {
             "With --existing=merge or replace: find each document by these columns or JSON fields, such as "
             "an e-mail address. They need a unique index, except for id. Rows that find no document are "
             "added, and rows that would change nothing are not written.",
+    },
+    {
+        FLAG_OPTION("prune", offsetof(struct import_options, prune)),
+        .has_no_variable = true,
+        .help =
+            "Delete the documents that the file lacks, as one change with the import. Documents stay if they "
+            "lack the key of --by, or are written meanwhile. Nothing is deleted if a row is rejected, or the "
+            "file is empty.",
+    },
+    {
+        TEXTS_OPTION("where", "FILTER", offsetof(struct import_options, where)),
+        .has_no_variable = true,
+        .allowed = "FIELD:OPERATOR=VALUE, or a filter in JSON",
+        .help = "With --prune: the file stands only for the documents that match this filter, so all others "
+                "stay. The option may be repeated.",
+    },
+    {
+        TEXT_OPTION("max-delete", "N", offsetof(struct import_options, max_delete)),
+        .initial_help = "half of the documents that --prune could delete",
+        .max = 20,
+        .has_no_variable = true,
+        .allowed = "a number from 0 on",
+        .refuse = refuse_max_delete,
+        .help = "With --prune: change nothing if the file lacks more documents than this.",
     },
     {
         CHOICE_OPTION("near-keys", offsetof(struct import_options, csv.near_keys)),

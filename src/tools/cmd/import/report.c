@@ -3,6 +3,7 @@
 #include "cmd/import/command.h"
 
 #include "base/shell_word.h"
+#include "client/reply.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -26,6 +27,8 @@ bool import_option_is_set(const struct import_options *options, const struct opt
     for (unsigned c = *(const unsigned *)field; c > 0; c--) choice = strchr(choice, '|') + 1;
     is_set = choice != option->choices;
     bytes_append(value, choice, strcspn(choice, "|"));
+  } else if (option->kind == OPTION_TEXTS) {
+    is_set = ((const struct option_arguments *)field)->n > 0;
   } else {
     /* All other kinds are strings. */
     const char *text = *(const char *const *)field;
@@ -40,11 +43,12 @@ static void append_options(const struct import_options *options, struct bytes *o
   for (size_t i = 0; i < IMPORT_COMMAND.options_n; i++) {
     const struct option *option = &IMPORT_COMMAND.options[i];
     struct bytes value = {0};
-    const bool is_set = import_option_is_set(options, option, &value);
+    const bool is_set = option->kind != OPTION_TEXTS && import_option_is_set(options, option, &value);
     if (is_set) bytes_printf(out, " --%s%s", option->name, value.n > 0 ? "=" : "");
     if (is_set && value.n > 0) shell_word_append(out, slice_of_bytes(&value));
     bytes_close(&value);
   }
+  for (size_t i = 0; i < options->where.n; i++) shell_option_append(out, "where", options->where.at[i]);
 }
 
 static void append_command(const struct import_options *options, struct bytes *out) {
@@ -189,9 +193,20 @@ static bool advises_moved_position(const struct csv *csv) {
   return false;
 }
 
+static struct slice summary_of(const struct import *import) {
+  return json_or_null(slice_of_bytes(&import->result.summary));
+}
+
 void import_report_refused(struct import *import) {
   struct import_refused *refused = &import->refused;
   struct bytes text = {0};
+  const uint64_t failed_n = number_of(summary_of(import), "failed");
+  if (failed_n > refused->n)
+    fprintf(stderr,
+            "coracle import: %s refused documents are unknown, because a node's response was lost. To list "
+            "them all, repeat the import%s%s\n",
+            GROUPED(failed_n - refused->n), import->ids.generates_ids ? " with --first-id=" : "",
+            import->ids.generates_ids ? import->first_id : "");
   if (refused->n == 0) return;
   const char *verb = refused->n == 1 ? "was" : "were";
   bytes_printf(&text, "coracle import: %s document%s %s refused:\n", GROUPED(refused->n),
@@ -215,8 +230,13 @@ void import_report_refused(struct import *import) {
       bytes_append_string(&text, ", the reasons in ");
       terminal_show(slice_of(refused->reasons.name), SIZE_MAX, &text);
     }
-    bytes_append_string(&text, ". Correct the documents in that file, and import it with:\n");
-    append_command_for_refused(import, &text);
+    /* A prune would take that file for the whole feed. */
+    if (import->options.prune) {
+      bytes_append_string(&text, ". Correct the documents in the imported file, and repeat the import\n");
+    } else {
+      bytes_append_string(&text, ". Correct the documents in that file, and import it with:\n");
+      append_command_for_refused(import, &text);
+    }
   } else if (!import->options.dry_run) {
     terminal_show(slice_of(refused->documents.name), SIZE_MAX, &text);
     bytes_printf(&text,
@@ -245,22 +265,63 @@ void import_print_resume_command(const struct import *import) {
   bytes_close(&id);
 }
 
+bool import_report_prune_problem(const struct import *import) {
+  struct bytes detail = {0}, shown = {0};
+  const char *text = string_of(field_of(summary_of(import), "problem"), "detail", &detail);
+  /* The node's advice names a parameter. */
+  static const char parameter[] = "max_delete=";
+  const char *found = strstr(text, parameter);
+  terminal_show((struct slice){text, found != NULL ? (size_t)(found - text) : detail.n}, SIZE_MAX, &shown);
+  if (found != NULL) bytes_printf(&shown, "--max-delete=%" PRIu64, number_of(summary_of(import), "lacking"));
+  const bool has_problem = shown.n > 0;
+  if (has_problem) fprintf(stderr, "coracle import: --prune: %s\n", bytes_text(&shown));
+  bytes_close(&detail);
+  bytes_close(&shown);
+  return has_problem;
+}
+
+static void describe_actions(struct slice summary, const char *field, const char *verb, struct bytes *out) {
+  struct json_cursor counts = members_of(summary, field);
+  uint64_t n;
+  /* A collection's name has no character that JSON escapes. */
+  for (struct slice name, count; json_next_member(&counts, &name, &count) && slice_to_u64(count, &n);)
+    bytes_printf(out, ", %s %s in %.*s", GROUPED(n), verb, (int)name.n - 2, name.at + 1);
+}
+
+void import_describe_deletes(const struct import *import, struct bytes *out) {
+  const struct slice summary = summary_of(import);
+  bytes_printf(out, "%s deleted", GROUPED(number_of(summary, "deleted")));
+  describe_actions(summary, "cascaded", "deleted by cascades", out);
+  describe_actions(summary, "nulled", "set to null", out);
+}
+
+static void append_field_of_summary(struct slice summary, const char *name, struct bytes *out) {
+  struct slice value;
+  if (find_field(summary, name, &value)) bytes_printf(out, ",\"%s\":%.*s", name, (int)value.n, value.at);
+}
+
 void import_print_summary(const struct import *import) {
+  const struct slice summary = summary_of(import);
+  const uint64_t created = number_of(summary, "created"), replaced = number_of(summary, "replaced"),
+                 unchanged = number_of(summary, "unchanged"), refused = number_of(summary, "failed");
   const bool is_json = import->options.client.output == CLIENT_JSON;
-  /* JSON has the same field names for every import, so only the text says "merged". */
-  const char *replaced = import->options.existing == IMPORT_MERGE && !is_json ? "merged" : "replaced";
-  const char *const names[] = {[IMPORT_CREATED] = "created",
-                               [IMPORT_REPLACED] = replaced,
-                               [IMPORT_UNCHANGED] = "unchanged",
-                               [IMPORT_REFUSED] = "refused"};
   struct bytes line = {0};
-  for (size_t i = IMPORT_CREATED; i < IMPORT_OUTCOMES; i++) {
-    const bool is_first = i == IMPORT_CREATED;
-    if (is_json)
-      bytes_printf(&line, "%s\"%s\":%" PRIu64, is_first ? "{" : ",", names[i], import->outcomes[i]);
-    else
-      bytes_printf(&line, "%s%s %s", is_first ? "" : ", ", GROUPED(import->outcomes[i]), names[i]);
+  /* JSON has the same field names for every import, so only the text says "merged". */
+  if (is_json) {
+    bytes_printf(&line,
+                 "{\"created\":%" PRIu64 ",\"replaced\":%" PRIu64 ",\"unchanged\":%" PRIu64
+                 ",\"refused\":%" PRIu64,
+                 created, replaced, unchanged, refused);
+    append_field_of_summary(summary, "deleted", &line);
+    append_field_of_summary(summary, "cascaded", &line);
+    append_field_of_summary(summary, "nulled", &line);
+  } else {
+    bytes_printf(&line, "%s created, %s %s, %s unchanged, %s refused%s", GROUPED(created), GROUPED(replaced),
+                 import->options.existing == IMPORT_MERGE ? "merged" : "replaced", GROUPED(unchanged),
+                 GROUPED(refused), import->options.prune ? ", " : "");
+    if (import->options.prune) import_describe_deletes(import, &line);
   }
+
   /* Times that lost digits are mentioned only if there are any. */
   const uint64_t times_cut = csv_times_cut(&import->source.csv);
   if (times_cut > 0 && is_json)

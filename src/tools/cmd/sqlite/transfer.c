@@ -1,5 +1,6 @@
 /* Writes to the cluster: the tables, their counters and unique indexes, then the rows, the other indexes, and
  * the references. With the references last, neither cycles nor the order of rows matter. */
+#include "client/reply.h"
 #include "cmd/sqlite/destination.h"
 #include "cmd/sqlite/rows.h"
 #include "loader/loader.h"
@@ -52,62 +53,72 @@ static bool raise_counters(struct destination *d, struct import_target *target) 
   return is_raised;
 }
 
-/* Returns false at the end of the table, and after an error. */
-static bool read_batch(struct destination *d, struct row_reader *reader, struct import_batch *batch) {
-  batch->n = batch->text.n = 0;
-  while (!import_batch_is_full(batch) && row_reader_next(reader)) {
-    if (!destination_lacks(d, reader->table, slice_of_bytes(&reader->document))) continue;
-    struct import_item *item = import_batch_add(batch);
-    item->id = import_batch_keep(batch, slice_of_bytes(&reader->id));
-    item->text = import_batch_keep(batch, slice_of_bytes(&reader->document));
+/* The rows of one table that the cluster lacks. */
+struct missing_rows {
+  const struct destination *destination;
+  const struct sql_table *table;
+  struct row_reader reader;
+};
+
+static void rewind_rows(void *context) {
+  struct missing_rows *rows = context;
+  row_reader_close(&rows->reader);
+  rows->reader = row_reader_open(rows->destination->catalog->db, rows->table);
+}
+
+static enum import_next next_row(void *context, struct bytes *out) {
+  struct missing_rows *rows = context;
+  struct bytes *document = &rows->reader.document;
+  while (row_reader_next(&rows->reader)) {
+    if (!destination_lacks(rows->destination, rows->table, slice_of_bytes(document))) continue;
+    bytes_append_slice(out, slice_of_bytes(document));
+    return IMPORT_NEXT_LINE;
   }
-  return batch->n > 0 && database_is_ok(reader->db);
+  return database_is_ok(rows->reader.db) ? IMPORT_NEXT_END : IMPORT_NEXT_FAILED;
 }
 
 /* All rows were checked, so a refusal means that another client has interfered. It ends the import. */
-static bool store_batch(struct destination *d, struct import_target *target, struct import_batch *batch) {
-  bool is_stored = import_store(target, batch);
-  for (size_t i = 0; i < batch->n; i++) {
-    const struct import_item *item = &batch->items[i];
-    d->created_n += item->outcome == IMPORT_CREATED;
-    d->unchanged_n += item->outcome == IMPORT_UNCHANGED;
-    if (item->outcome != IMPORT_REFUSED || !is_stored) continue;
-    const struct slice id = import_slice(batch, item->id), why = import_slice(batch, item->why);
-    is_stored = client_fail(d->client, "row %.*s of %s was refused: %.*s", (int)id.n, id.at,
-                            target->collection, (int)why.n, why.at);
+static bool store_table(struct destination *d, struct import_target *target, const struct sql_table *table) {
+  struct missing_rows rows = {.destination = d, .table = table};
+  struct import_result result = {0};
+  struct bytes path = {0};
+  target->collection = table->collection;
+  bytes_printf(&path, "/v1/collections/%s?file=json", table->collection);
+  bool is_stored =
+      import_upload(target, bytes_text(&path), &(struct import_lines){&rows, rewind_rows, next_row}, &result);
+
+  const struct slice summary = json_or_null(slice_of_bytes(&result.summary));
+  d->created_n += number_of(summary, "created");
+  d->unchanged_n += number_of(summary, "unchanged");
+  if (d->client->change.revision == 0) d->client->change.revision = number_of(summary, "revision");
+  if (is_stored && result.rejections.n > 0) {
+    is_stored = client_fail(d->client, "row %s of %s was refused: %s", bytes_text(&result.first_rejected_id),
+                            table->collection, import_reason_of(&result, &result.rejections.at[0]));
     reword_error(d->client, "Pass --existing=replace or --existing=merge to change", "Delete");
   }
+  row_reader_close(&rows.reader);
+  import_result_close(&result);
+  bytes_close(&path);
   return is_stored;
 }
 
 static bool store_rows(struct destination *d, struct import_target *target) {
-  struct import_batch batch = {0};
   bool is_stored = true;
   target->progress.next_ms = clock_now_ms() + PROGRESS_AFTER_MS;
-  FOR_EACH_TABLE (table, d->catalog) {
-    if (!is_stored || table->stored_n == table->rows_n) continue;
-    target->collection = table->collection;
-    struct row_reader reader = row_reader_open(d->catalog->db, table);
-    while (is_stored && read_batch(d, &reader, &batch)) is_stored = store_batch(d, target, &batch);
-    row_reader_close(&reader);
-  }
+  FOR_EACH_TABLE (table, d->catalog)
+    if (is_stored && table->stored_n != table->rows_n) is_stored = store_table(d, target, table);
   progress_end(&target->progress);
-  import_batch_close(&batch);
-  return is_stored && database_is_ok(d->catalog->db);
+  return is_stored;
 }
 
 bool destination_transfer(struct destination *d) {
-  struct import_target target = {.client = d->client,
-                                 .collection = d->catalog->tables.at[0].collection,
-                                 .existing = IMPORT_FAIL,
-                                 .done = d->unchanged_n};
+  struct import_target target = {
+      .client = d->client, .collection = d->catalog->tables.at[0].collection, .done = d->unchanged_n};
   memcpy(target.seed, d->catalog->seed, sizeof target.seed);
   FOR_EACH_TABLE (table, d->catalog) target.total += table->rows_n;
   const bool is_prepared = import_find_cluster(&target) && declare(d, &target, PHASE_FREE_REFERENCES) &&
                            declare(d, &target, PHASE_STRICT) && raise_counters(d, &target) &&
                            declare(d, &target, PHASE_UNIQUE);
-  const bool is_done = is_prepared && store_rows(d, &target) && declare(d, &target, PHASE_DECLARE) &&
-                       declare(d, &target, PHASE_REFERENCES);
-  import_target_close(&target);
-  return is_done;
+  return is_prepared && store_rows(d, &target) && declare(d, &target, PHASE_DECLARE) &&
+         declare(d, &target, PHASE_REFERENCES);
 }
