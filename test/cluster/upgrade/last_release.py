@@ -26,13 +26,14 @@ def start_old_cluster(cluster):
     """Returns the leader. A cluster gets its protocol version with its first write."""
     leader = of_old_nodes(cluster).start().wait_leader()
     wait_until("all are members", lambda: len(leader.view()["members"]) == len(cluster.nodes))
-    assert leader.put("old", "{}").status == 201
+    # With --expect, writes get 503 until the members have become voters.
+    wait_until("the first write is accepted", lambda: leader.put("old", "{}").status in (200, 201))
     wait_protocol(cluster.nodes, OLD_PROTOCOL)
     return leader
 
 
 def restart_as(cluster, node, binary):
-    assert node.stop() == 0
+    assert (status := node.stop()) == 0, status
     node.binary = binary
     node.start()
     cluster.wait_formed()
