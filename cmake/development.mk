@@ -7,7 +7,7 @@ PART =
 SINCE =
 
 TORTURES = processes once serial sale scrub bookings unique schemas strict search limits fill locks desk holders calls late replay tables references upserts filters joins reports filling undo mistakes year sqlite moments checks power sim
-PYTHON_BENCHES = abuse change contention groups history_cost import_by import_by_csv index_build joins lists overload postgres previous reads references reports restart rolling scrub sdk search serial_ids small_host sql_export sqlite standby streams sync tls undo year
+PYTHON_BENCHES = abuse change contention files groups history_cost import_by import_by_csv index_build joins lists overload postgres previous reads references reports restart rolling scrub sdk search serial_ids small_host sql_export sqlite standby streams sync tls undo year
 BENCHES = $(sort backup breadth busy checks compare distance export failover page schemas static strict tables turns unique validator word_parts $(PYTHON_BENCHES))
 
 # `-C all` adds the long tests.

@@ -6,7 +6,7 @@
 
 One node has a serial table with a unique index on e-mail addresses. The command merges a new value into every row, by
 id and by address in turns, from NDJSON in random order. The memory for each row is the growth of the command's peak
-from two full batches to all rows. A CSV file is held in memory besides, with or without --by."""
+from 20,000 rows to all. A CSV file is held in memory besides, with or without --by."""
 
 import argparse
 import os
@@ -15,7 +15,7 @@ import statistics
 import subprocess
 import time
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from measure import ClusterMaker, Failure, ask, import_documents, in_turns, parser_of, run_benchmark
 
@@ -39,21 +39,26 @@ class Cost(NamedTuple):
     peak_bytes: int  # of the command
 
 
-def merge(node: Node, file: Path, key: str, exit_status: int = 0) -> Cost:
-    words = [node.binary, "import", file, "--collection=users", "--existing=merge", "--node", node.address]
+def run_import(node: Node, words: list[Any], exit_status: int = 0, piped: Path | None = None) -> Cost:
     began_s, node_before_s, peak_bytes = time.monotonic(), node.processor_s(), 0
-    with subprocess.Popen(words + ([f"--by={key}"] if key != "id" else []), stdin=subprocess.DEVNULL,
-                          stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as command:
+    with subprocess.Popen(["cat", piped or os.devnull], stdout=subprocess.PIPE) as source, subprocess.Popen(
+            [node.binary, "import", *words, "--node", node.address], stdin=source.stdout, stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL) as command:
         # The peak that wait4() reports would include this process's memory before the exec.
         while (ended := os.wait4(command.pid, os.WNOHANG))[0] == 0:
             status = Path(f"/proc/{command.pid}/status").read_text().partition("VmHWM:")[2]
             peak_bytes = int(status.split()[0]) * 1024 if status else peak_bytes
-            time.sleep(0.005)
+            time.sleep(min(0.005, (time.monotonic() - began_s) / 50))
         command.returncode = os.waitstatus_to_exitcode(ended[1])
     if command.returncode != exit_status:
-        raise Failure(f"the merge by {key} has failed")
+        raise Failure(f"the import has failed: {words}")
     processor_s = ended[2].ru_utime + ended[2].ru_stime + node.processor_s() - node_before_s
     return Cost(time.monotonic() - began_s, processor_s, peak_bytes)
+
+
+def merge(node: Node, file: Path, key: str, exit_status: int = 0) -> Cost:
+    by_key = [f"--by={key}"] if key != "id" else []
+    return run_import(node, [file, "--collection=users", "--existing=merge", *by_key], exit_status)
 
 
 def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:

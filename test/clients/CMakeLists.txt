@@ -68,7 +68,8 @@ endforeach()
 
 file(GLOB files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} sdk/test_*.py)
 foreach(file ${files} operations/backup_with_rclone.py operations/behind_nginx.py operations/metrics.py
-    operations/findings.py javascript/calls_at_once.py ../cluster/api/in_a_browser.py ../cluster/clients/clients_under_faults.py)
+    operations/findings.py operations/large_import.py
+    javascript/calls_at_once.py ../cluster/api/in_a_browser.py ../cluster/clients/clients_under_faults.py)
   cmake_path(GET file STEM name)
   string(REPLACE test_ sdk_ name ${name})
   coracle_suite(py_${name} COMMAND ${pytest} ${file})

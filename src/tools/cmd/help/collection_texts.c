@@ -111,6 +111,7 @@ const struct command_help IMPORT_HELP = {
             {"existing", "What to do if a document exists. Default: fail."},
             {"id", "The column or field with the ids. Default: id."},
             {"by", "Find existing documents by these unique columns."},
+            {"prune", "Delete the documents that the file lacks."},
             {"new-ids", "Generate ids for documents that have none."},
             COMMON_TEXT,
             {"tables", "Import only these tables of a SQLite database."},
