@@ -58,7 +58,7 @@ bool lines_add_postponed(const struct exchange *x, struct import *i, size_t *bud
 
 size_t lines_remembered_bytes(const struct import *i) {
   const size_t key_bytes = i->key != NULL ? import_key_memory_bytes(i->key) : 0;
-  return i->seen_ids.bytes + key_bytes + forecast_memory_bytes(&i->forecast);
+  return i->seen_ids.bytes + key_bytes + (i->is_dry_run ? forecast_memory_bytes(&i->forecast) : 0);
 }
 
 /* A body has any length, and lines that store nothing never fill the store. */

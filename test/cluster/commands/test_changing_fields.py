@@ -171,8 +171,8 @@ def test_a_change_between_the_plan_of_an_undo_and_the_answer(node: Node, change:
 
 
 @pytest.mark.parametrize("change", ["rename", "swap", "filling"])
-def test_a_change_between_two_batches_of_an_import(node: Node, change: str) -> None:
-    """The lines are long, so the command has stored a batch before it needs the last ones."""
+def test_a_change_while_the_pipe_of_an_import_is_open(node: Node, change: str) -> None:
+    """The lines are long, so the command has read the first ones before the change."""
     create(node, "items", [])
     lines = [json.dumps(row) + "\n" for row in rows(200, "x" * 50_000)]
     words = [BINARY, "import", "-", "--collection", "items", "--output", "json", "--node", node.address]
@@ -180,11 +180,9 @@ def test_a_change_between_two_batches_of_an_import(node: Node, change: str) -> N
     with subprocess.Popen(words, cwd=node.folder, env=clean_environment(node.folder), **pipes) as importing:
         importing.stdin.writelines(lines[:150])
         importing.stdin.flush()
-        before = Database(node).count("items")
         change_schema(node, "items", change)
         output, errors = importing.communicate("".join(lines[150:]), timeout=DEADLINE_S)
-    assert 0 < before < 150
-    assert json.loads(output)["created"] == Database(node).count("items") == (before if change in BREAKING else 200)
+    assert json.loads(output)["created"] == Database(node).count("items") == (0 if change in BREAKING else 200)
     assert importing.returncode == (1 if change in BREAKING else 0), errors
     assert change not in BREAKING or names_the_field(errors), errors
 
