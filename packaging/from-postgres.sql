@@ -180,6 +180,8 @@ WITH RECURSIVE layers AS (
       WHEN (type_id, 'json'::regtype) IN (SELECT castsource, casttarget FROM pg_cast) THEN 'json' -- jsonb, hstore
       ELSE 'other'
     END AS kind,
+    -- A timestamp has six digits unless its type has at most three, whatever its values have so far.
+    typname IN ('timestamp', 'timestamptz') AND modifier NOT BETWEEN 0 AND 3 AS has_microseconds,
     CASE WHEN typname IN ('varchar', 'bpchar') AND modifier > 0 THEN modifier - 4 END AS max_length,
     (SELECT jsonb_agg(enumlabel ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = type_id) AS choices
   FROM layers JOIN pg_type t ON t.oid = type_id WHERE typtype <> 'd' AND typcategory <> 'A'
@@ -246,7 +248,7 @@ WITH RECURSIVE layers AS (
 SELECT format(:'keep', jsonb_agg(result), 'table_id oid, attnum int, attname text, typname text, kind text,
   is_array bool, is_key bool, not_null bool, json_type text, json_format text, max_length int, choices jsonb,
   template text, is_generated bool, default_sql text, constant text, defaults_to_now bool, sequence_id oid,
-  is_utc bool, domains oid[]') AS columns
+  is_utc bool, has_microseconds bool, domains oid[]') AS columns
 FROM result \gset
 
 
@@ -324,7 +326,6 @@ WITH searches AS (
       ('special', kind = 'date', elements || $$ WHERE value NOT BETWEEN '0001-01-01' AND '9999-12-31'$$),
       ('special', kind = 'time',
         elements || $$ WHERE value::timestamptz < '0001-01-01 00:00Z' OR value::timestamptz >= '10000-01-01 00:00Z'$$),
-      ('microseconds', kind = 'time', elements || $$ WHERE value <> date_trunc('milliseconds', value)$$),
       ('no zone', kind = 'time' AND typname = 'timestamp', elements || ' WHERE isfinite(value)'),
       -- PostgreSQL does not always enforce the NOT NULL of a domain, and an inheriting table may drop the parent's.
       ('null', not_null AND (domains <> '{}' OR has_inherited_parts),
@@ -340,10 +341,9 @@ SELECT concat(string_agg(format('ROW(%s::oid, %s, array_remove(ARRAY[%s]::text[]
   ', ')) AS questions
 FROM :columns c LEFT JOIN searches USING (table_id, attnum) \gset
 
--- A column of times gets six digits if it has microseconds, and otherwise three.
 WITH result AS (
   SELECT table_id, attnum, findings, constant,
-    CASE WHEN 'microseconds' = ANY (findings) THEN replace(template, 'SS.MS', 'SS.US') ELSE template END AS template
+    CASE WHEN has_microseconds THEN replace(template, 'SS.MS', 'SS.US') ELSE template END AS template
   FROM :answers AS (table_id oid, attnum int, findings text[]) JOIN :columns c USING (table_id, attnum)
 )
 SELECT concat(string_agg(format('ROW(%s::oid, %s, %L::text[], %L::text, to_jsonb(%s)::text)', table_id, attnum,
@@ -473,7 +473,8 @@ WITH keys AS (
   -- A key has a field if it is a column, or lower() or upper() of one. is_caseless is null unless the key is text.
   SELECT indexrelid, position, f.*, NOT collisdeterministic AS has_loose_collation,
     CASE WHEN indcollation[position - 1] <> 0 THEN typname = 'citext' OR expression <> column_sql END AS is_caseless,
-    pg_get_expr(indpred, indrelid) = format('(%s IS NOT NULL)', column_sql) AS only_skips_nulls
+    pg_get_expr(indpred, indrelid) = format('(%s IS NOT NULL)', column_sql) AS only_skips_nulls,
+    CASE WHEN locale NOT IN ('C', 'POSIX') THEN folding_id::regcollation::text END AS unicode_collation
   FROM :parts p
   JOIN pg_index ON indrelid = part_id
     AND (indrelid, indkey::text) NOT IN (SELECT table_id, alias_attnum::text FROM :id_aliases a)
@@ -484,8 +485,21 @@ WITH keys AS (
   LEFT JOIN :fields f ON (f.table_id, quote_ident(attname)) = (p.table_id, column_sql)
     AND (expression = column_sql OR indcollation[position - 1] <> 0) -- lower() of a range is something else
   LEFT JOIN pg_collation c ON c.oid = indcollation[position - 1]
+  -- The collation by which the key ignores case. Under the locale C, that holds only for the letters A to Z.
+  LEFT JOIN LATERAL (
+    SELECT k.oid AS folding_id, CASE collprovider -- the names of these columns depend on the version
+      WHEN 'd' THEN coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale', datctype)
+      ELSE coalesce(to_jsonb(k) ->> 'colllocale', to_jsonb(k) ->> 'colliculocale', collctype)
+    END AS locale
+    FROM pg_attribute a, pg_collation k, pg_database d
+    WHERE (attrelid, a.attnum, datname) = (f.table_id, f.attnum, current_database()) AND k.oid = CASE
+      WHEN expression = column_sql THEN '"default"'::regcollation::oid -- citext
+      WHEN expression LIKE '% COLLATE "C")' THEN '"C"'::regcollation::oid
+      ELSE attcollation END
+  ) AS folding ON true
 ), summaries AS (
   SELECT indexrelid, string_agg(field, ',' ORDER BY position) AS fields, count(DISTINCT field) AS field_count,
+    bool_or(is_caseless AND unicode_collation IS NOT NULL) AS folds_unicode,
     bool_and(is_caseless) AS is_caseless, bool_or(only_skips_nulls) AS only_skips_nulls,
     bool_or(is_array) AS has_array, bool_or(kind = 'json') AS has_json, bool_and(not_null) AS not_null,
     bool_or(has_loose_collation) OR bool_or(is_caseless) <> bool_and(is_caseless) AS compares_loosely,
@@ -493,11 +507,19 @@ WITH keys AS (
     -- Two times can become equal when daylight saving skips one of them.
     CASE WHEN bool_or('no zone' = ANY (findings) OR is_caseless OR has_inherited_parts) THEN
       format('EXISTS (SELECT FROM %1$s WHERE ROW(%2$s) IS NOT NULL GROUP BY %2$s HAVING count(*) > 1)', min(source),
-        string_agg(CASE WHEN is_caseless THEN format('lower(%s::text COLLATE "C")', value) ELSE value END, ', '))
+        string_agg(CASE
+          WHEN is_caseless IS NOT TRUE THEN value
+          WHEN unicode_collation IS NULL THEN format('lower(%s::text COLLATE "C")', value)
+          WHEN current_setting('server_encoding') <> 'UTF8'
+            THEN format('lower(%s::text COLLATE %s)', value, unicode_collation)
+          -- Unlike lower(), Coracle also folds the micro sign, the long s and the final sigma.
+          ELSE format($$translate(lower(%s::text COLLATE %s), U&'\00B5\017F\03C2', U&'\03BCs\03C3')$$,
+            value, unicode_collation)
+        END, ', '))
     END AS duplicates_sql
   FROM keys GROUP BY indexrelid
 ), result AS (
-  SELECT table_id, indexrelid, relname AS name, fields, is_caseless, duplicates_sql,
+  SELECT table_id, indexrelid, relname AS name, fields, is_caseless, folds_unicode, duplicates_sql,
     indisunique OR indisexclusion AS was_unique, indisexclusion AS is_exclusion, has_id,
     CASE -- why there is no index
       WHEN NOT indisvalid THEN 'it is invalid'
@@ -523,8 +545,8 @@ WITH keys AS (
 )
 SELECT
   format(:'keep', jsonb_agg(result), 'table_id oid, indexrelid oid, name text, fields text, was_unique bool,
-    is_exclusion bool, has_id bool, is_caseless bool, obstacle text, unique_obstacle text, weakness text')
-    AS old_indexes,
+    is_exclusion bool, has_id bool, is_caseless bool, folds_unicode bool, obstacle text, unique_obstacle text,
+    weakness text') AS old_indexes,
   concat(string_agg(format('ROW(%s::oid, %s)', indexrelid, duplicates_sql), ', ')
     FILTER (WHERE was_unique AND duplicates_sql IS NOT NULL AND coalesce(obstacle, unique_obstacle) IS NULL))
     AS questions
@@ -535,19 +557,22 @@ WITH usable AS (
   SELECT *, was_unique AND unique_obstacle IS NULL AND has_duplicates IS NOT TRUE AS is_unique
   FROM :old_indexes i LEFT JOIN :answers AS (indexrelid oid, has_duplicates bool) USING (indexrelid)
   WHERE obstacle IS NULL AND (fields <> 'id' OR is_caseless)
-), wanted (table_id, fields, priority, is_caseless) AS (
-  SELECT table_id, fields, CASE WHEN is_unique THEN 2 ELSE 4 END, is_caseless FROM usable
+), wanted (table_id, fields, priority, is_caseless, folds_unicode) AS (
+  SELECT table_id, fields, CASE WHEN is_unique THEN 2 ELSE 4 END, is_caseless, folds_unicode FROM usable
   UNION ALL
-  SELECT table_id, 'id', 1, false FROM :collections c WHERE is_serial
+  SELECT table_id, 'id', 1, false, false FROM :collections c WHERE is_serial
   UNION ALL
   -- Any index that begins with the field serves a reference.
-  SELECT k.table_id, coalesce(min(fields) FILTER (WHERE is_unique), min(fields), field), 3, false
+  SELECT k.table_id, coalesce(min(fields) FILTER (WHERE is_unique), min(fields), field), 3, false, false
   FROM :foreign_keys k LEFT JOIN usable u ON (u.table_id, split_part(fields, ',', 1)) = (k.table_id, field)
   WHERE k.obstacle IS NULL AND field <> 'id' GROUP BY k.table_id, field
 ), result AS (
   SELECT table_id, fields,
-    CASE WHEN bool_or(priority = 2 AND is_caseless) THEN '"caseless"' WHEN bool_or(priority = 2) THEN 'true' END::jsonb
-      AS uniqueness,
+    CASE
+      WHEN bool_or(priority = 2 AND is_caseless AND folds_unicode) THEN '"unicode"'
+      WHEN bool_or(priority = 2 AND is_caseless) THEN '"ascii"'
+      WHEN bool_or(priority = 2) THEN 'true'
+    END::jsonb AS uniqueness,
     CASE WHEN bool_or(priority = 4 AND is_caseless) THEN 'caseless' END AS ordering,
     row_number() OVER (PARTITION BY table_id ORDER BY min(priority), fields) AS place
   FROM wanted GROUP BY table_id, fields
@@ -565,7 +590,8 @@ WITH result AS (
       WHEN fields = 'id' AND (is_caseless IS NOT TRUE OR uniqueness IS NOT NULL) THEN weakness
       WHEN i.fields IS NULL THEN 'the collection has 16 other indexes'
       WHEN NOT was_unique THEN NULL
-      WHEN uniqueness = '"caseless"' OR uniqueness = 'true' AND is_caseless IS NOT TRUE THEN weakness
+      WHEN uniqueness = '"unicode"' OR uniqueness = '"ascii"' AND folds_unicode IS NOT TRUE
+        OR uniqueness = 'true' AND is_caseless IS NOT TRUE THEN weakness
       WHEN unique_obstacle IS NOT NULL THEN unique_obstacle
       ELSE 'some values are equal after their conversion, or in different parts'
     END) AS reason
@@ -602,7 +628,7 @@ WITH scalars AS (
     'format', CASE WHEN typname = 'uuid' AND kind = 'other' THEN 'uuid'
       WHEN typname = 'interval' AND kind = 'other' THEN 'duration'
       WHEN 'special' <> ALL (findings) THEN json_format END,
-    'x-digits', CASE WHEN 'microseconds' = ANY (findings) AND 'special' <> ALL (findings) THEN 6 END,
+    'x-digits', CASE WHEN has_microseconds AND 'special' <> ALL (findings) THEN 6 END,
     'contentEncoding', CASE WHEN kind = 'bytea' THEN 'base64' END,
     'maxLength', max_length,
     'enum', CASE WHEN 'null' = ANY (types) THEN choices || 'null' ELSE choices END)) AS scalar
@@ -742,7 +768,7 @@ WITH left_behind (label, note) AS (
     (kind = 'bytea', 'becomes base64'),
     (is_utc AND upper(:'timezone') NOT IN ('', 'UTC'), 'is read as UTC, like its default'),
     (kind = 'bpchar' AND max_length IS DISTINCT FROM 1, 'loses its padding'),
-    ('microseconds' = ANY (findings), 'keeps its microseconds, so its times have six digits'),
+    (has_microseconds, 'keeps its microseconds, so its times have six digits'),
     ('special' = ANY (findings) AND json_format IS NULL, 'has NaN or infinity as text'),
     ('special' = ANY (findings) AND json_format IS NOT NULL,
       'is text, since it has infinity or years outside 1 to 9999'),

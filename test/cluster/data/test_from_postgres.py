@@ -138,9 +138,9 @@ VALUES = [
     ("money", "1234.5", Decimal("1234.50")),
     ("boolean", "false", False),
     ("timestamptz", "'2026-03-02 01:30:00.123999+02'", "2026-03-01T23:30:00.123999Z"),
-    ("timestamp", "'2026-03-02 00:30:00.123'", TIME),
-    ("timestamptz", "'0001-01-01 00:00Z'", "0001-01-01T00:00:00.000Z"),
-    ("timestamptz", "'0044-03-15 12:00Z BC'", "0044-03-15T12:00:00.000Z BC"),
+    ("timestamp(3)", "'2026-03-02 00:30:00.123'", TIME),
+    ("timestamptz", "'0001-01-01 00:00Z'", "0001-01-01T00:00:00.000000Z"),
+    ("timestamptz", "'0044-03-15 12:00Z BC'", "0044-03-15T12:00:00.000000Z BC"),
     ("timestamp", "'infinity'", "infinity"),
     ("date", "'2026-03-01'", "2026-03-01"),
     ("date", "'-infinity'", "-infinity"),
@@ -175,7 +175,7 @@ def test_values(database: Database, target: Target) -> None:
     columns = ", ".join(f"c{n} {kind} DEFAULT {constant}" for n, (kind, constant, _) in enumerate(VALUES))
     database.sql(f"""CREATE EXTENSION hstore;
         CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE TYPE pair AS (n int, word text);
-        CREATE DOMAIN moment AS timestamptz; CREATE DOMAIN moments AS moment[];
+        CREATE DOMAIN moment AS timestamptz(3); CREATE DOMAIN moments AS moment[];
         CREATE TABLE full_of (id serial PRIMARY KEY, gone int, {columns}); ALTER TABLE full_of DROP gone;
         CREATE TABLE empty (LIKE full_of INCLUDING DEFAULTS); CREATE TABLE nulls (LIKE full_of);
         CREATE SEQUENCE own START 2; ALTER TABLE empty ALTER id SET DEFAULT nextval('own');
@@ -202,9 +202,9 @@ def test_rules(database: Database, target: Target) -> None:
           boss int REFERENCES users ON DELETE SET NULL);
         CREATE UNIQUE INDEX ON users (lower(email)); CREATE INDEX ON users (country, email DESC) INCLUDE (boss);
         CREATE TABLE profiles (user_no int PRIMARY KEY REFERENCES users ON DELETE CASCADE,
-          seen timestamptz DEFAULT now());
+          seen timestamptz(3) DEFAULT now());
         CREATE TABLE orders (id serial PRIMARY KEY, buyer int REFERENCES users, state state, tags text[], slip int,
-          a timestamp(3) DEFAULT CURRENT_TIMESTAMP(3), b timestamp DEFAULT (now() AT TIME ZONE 'utc'));
+          a timestamp(3) DEFAULT CURRENT_TIMESTAMP(3), b timestamp(3) DEFAULT (now() AT TIME ZONE 'utc'));
         CREATE INDEX ON orders USING gin (tags); CREATE UNIQUE INDEX ON orders (slip) WHERE slip IS NOT NULL;
         ALTER SEQUENCE orders_id_seq RESTART 1000;
         INSERT INTO users (email, boss) VALUES ('ann', 2), ('bob', 1), ('cy', NULL);
@@ -235,6 +235,27 @@ def test_the_caseless_indexes_of_an_export(database: Database, target: Target) -
         INSERT INTO users (email, "Nick") VALUES ('ann', 'a')""")
     assert "Uniqueness that is lost" not in target.move()
     assert target.post("users", email="ANN") == target.post("users", Nick="A") == "not_unique"
+
+
+def test_an_index_ignores_the_case_that_its_collation_ignores(database: Database, target: Target) -> None:
+    database.sql("""CREATE COLLATION wide (locale = 'C.UTF-8');
+        CREATE TABLE users (id serial PRIMARY KEY, login text COLLATE wide, nick text COLLATE wide, code text);
+        CREATE UNIQUE INDEX one_login ON users (lower(login));
+        CREATE UNIQUE INDEX ON users (lower(nick COLLATE "C")); CREATE UNIQUE INDEX ON users (lower(code));
+        INSERT INTO users (login, nick, code) VALUES ('Özlem', 'Ö', 'Ö'), ('οδος', 'a', 'a'), ('οδοσ', 'b', 'b')""")
+    assert "would lose the uniqueness of the index one_login" in database.refusal()
+    database.sql("DELETE FROM users WHERE nick = 'b'")
+    assert "Uniqueness that is lost" not in target.move()
+    assert target.post("users", login="özlem") == target.post("users", nick="A") == "not_unique"
+    assert target.post("users", nick="ö", code="ö")["nick"] == "ö"
+
+
+def test_the_type_decides_the_digits_of_times(database: Database, target: Target) -> None:
+    database.sql("CREATE TABLE ticks (id serial PRIMARY KEY, fine timestamptz UNIQUE, coarse timestamptz(0))")
+    target.move()
+    for time in "2026-03-01T09:00:00.000001Z", "2026-03-01T09:00:00.000002Z":
+        tick = target.post("ticks", fine=time, coarse=time)
+        assert (tick["fine"], tick["coarse"]) == (time, "2026-03-01T09:00:00.000Z")
 
 
 def test_keys_and_names(database: Database, target: Target) -> None:
@@ -286,7 +307,7 @@ def test_default_in_utc(database: Database, target: Target) -> None:
           b timestamp DEFAULT timezone('UTC', now()), c timestamp DEFAULT now());
         INSERT INTO t VALUES ('2026-03-01 23:30:00.123', '2026-03-01 23:30:00.123', '2026-03-02 00:30:00.123')""")
     assert "t: a is read as UTC" in target.move("timezone=Europe/Berlin")
-    assert target.get("t") == [{"id": 1, "a": TIME, "b": TIME, "c": TIME}]
+    assert target.get("t") == [{"id": 1} | dict.fromkeys("abc", "2026-03-01T23:30:00.123000Z")]
 
 
 def test_serial_ids_of_partitions(database: Database, target: Target) -> None:
@@ -390,7 +411,7 @@ def test_what_is_left_behind(database: Database, target: Target) -> None:
           ('2026-03-01 00:00:00.0002Z', '{{2,3}}', NULL, 1);
         CREATE TABLE wide (id int PRIMARY KEY, a int, z int UNIQUE,
           {", ".join(f"r{n:02} int REFERENCES t" for n in range(15))},
-          {", ".join(f"t{n} timestamptz DEFAULT now()" for n in range(9))});
+          {", ".join(f"t{n} timestamptz(3) DEFAULT now()" for n in range(9))});
         CREATE INDEX ON wide (a)""")
     refusal = database.refusal("allow_duplicates=t.bound")
     assert "would lose the uniqueness of the index partial" in refusal and "the index bound" not in refusal
@@ -575,7 +596,7 @@ def test_the_commands_for_a_dump(target: Target, option: str) -> None:
     for statement in ("DATABASE IF EXISTS dump", 'DATABASE IF EXISTS "my shop"', roles):
         target.database.sql(f"DROP {statement}")
     assert done.returncode == 0, done
-    assert json.loads(target.send("GET", "boats").body) == [{"id": 1, "at": "2026-03-01T11:00:00.000Z"}]
+    assert json.loads(target.send("GET", "boats").body) == [{"id": 1, "at": "2026-03-01T11:00:00.000000Z"}]
 
 
 def test_no_command_loads_a_dump_that_drops_a_database(target: Target) -> None:
