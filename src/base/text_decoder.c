@@ -7,8 +7,9 @@
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <strings.h>
 
-static const char UTF_8[] = "utf-8";
+static const char UTF_8[] = "utf-8", UTF_16[] = "utf-16";
 
 /* The first bytes that tell what a file is. The mark of UTF-32LE begins with that of UTF-16LE. */
 static const struct signature {
@@ -71,7 +72,9 @@ static const struct {
     {"cp866", " ibm866 "},
     {"macintosh", " mac macroman "},
     {"euc-jp", " eucjp "},
-    {"euc-kr", " euckr "},
+    /* Windows and browsers mean code page 949 by this name, which has many more syllables. */
+    {"cp949", " euckr "},
+    {UTF_16, " utf16 "},
     {"gbk", " cp936 gb2312 "},
     {"big5", " cp950 "},
 };
@@ -115,6 +118,8 @@ static void begin(struct text_decoder *decoder, struct slice *rest) {
     decoder->encoding = UTF_8;
     return;
   }
+  /* Without a mark, this name leaves the order of the bytes open. A first character of ASCII shows it. */
+  if (name == UTF_16) name = decoder->encoding = rest->n > 0 && *rest->at == '\0' ? "utf-16be" : "utf-16le";
   /* An empty name would mean the locale's encoding, and a suffix such as //IGNORE would drop letters. */
   if (*name != '\0' && strchr(name, '/') == NULL) {
     decoder->converter = iconv_open("UTF-8", name);
@@ -176,6 +181,23 @@ static size_t find_iso_2022(struct text_decoder *decoder, struct slice text) {
   return text.n;
 }
 
+/* Returns the offset of the first character that only a wrong encoding explains, or the text's length. */
+static size_t find_misread_character(const struct text_decoder *decoder, struct slice text) {
+  if (!decoder->is_converted || decoder->has_mark || text.n == 0) return text.n;
+
+  /* With the wrong order of bytes, a line break becomes U+0A00, which is no character. */
+  if (strncasecmp(decoder->encoding, "utf", strlen("utf")) == 0) {
+    const char *swapped = memmem(text.at, text.n, "\xE0\xA8\x80", 3);
+    return swapped != NULL ? (size_t)(swapped - text.at) : text.n;
+  }
+
+  /* Latin-1 and its relatives have the controls U+0080 to U+009F where Windows has letters, such as €. */
+  const char *const end = text.at + text.n;
+  for (const char *at = text.at; (at = memchr(at, 0xC2, (size_t)(end - at))) != NULL; at++)
+    if ((uint8_t)at[1] < 0xA0) return (size_t)(at - text.at);
+  return text.n;
+}
+
 /* A line ends with CR, LF, or both. */
 static void count_line_ends(struct text_decoder *decoder, struct slice text) {
   const char *const end = text.at + text.n;
@@ -201,6 +223,11 @@ struct slice text_decode(struct text_decoder *decoder, struct slice *rest, bool 
     decoder->fault = TEXT_NUL;
     text.n -= dropped_n;
     if (!decoder->is_converted) *rest = (struct slice){nul, rest->n + dropped_n};
+  }
+  const size_t sound_n = find_misread_character(decoder, text);
+  if (sound_n < text.n) {
+    decoder->fault = TEXT_INVALID;
+    text.n = sound_n;
   }
   const size_t plain_n = decoder->is_assumed ? find_iso_2022(decoder, text) : text.n;
   if (plain_n < text.n) {
