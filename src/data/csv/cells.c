@@ -150,9 +150,13 @@ static bool is_currency_code(const char *letters) {
   return true;
 }
 
+static void note_unit(struct slice *unit, struct slice sign) {
+  if (unit->n == 0 && csv_space(sign) == 0) *unit = sign;
+}
+
 /* Strips minus, currency and percent signs from both ends: -$9.50, 9,50 €, 12%, EUR 9.50, SAP's 9,50-, and
- * the accounting format (9.50). */
-static struct slice strip_symbols(struct slice text, bool *is_negative) {
+ * the accounting format (9.50). *unit gets the first currency or percent sign, unless it has one. */
+static struct slice strip_symbols(struct slice text, bool *is_negative, struct slice *unit) {
   static const char *const signs[] = {" ",  "\xC2\xA0", "\xE2\x80\xAF", "%",  "€",   "$", "£",
                                       "¥",  "₹",        "₽",          "₺",  "₴",   "₩", "kr.",
                                       "kr", "zł",       "Kč",           "Ft", "Fr.", "US"};
@@ -162,12 +166,19 @@ static struct slice strip_symbols(struct slice text, bool *is_negative) {
     n = text.n;
     while (begins(text, " ")) skip(&text, 1); /* the accounting format pads the symbol with spaces */
     if (begins(text, "+")) skip(&text, 1);
-    if (text.n >= CURRENCY_CODE_BYTES && is_currency_code(text.at)) skip(&text, CURRENCY_CODE_BYTES);
-    if (text.n >= CURRENCY_CODE_BYTES && is_currency_code(text.at + text.n - CURRENCY_CODE_BYTES))
+    if (text.n >= CURRENCY_CODE_BYTES && is_currency_code(text.at)) {
+      note_unit(unit, (struct slice){text.at, CURRENCY_CODE_BYTES});
+      skip(&text, CURRENCY_CODE_BYTES);
+    }
+    if (text.n >= CURRENCY_CODE_BYTES && is_currency_code(text.at + text.n - CURRENCY_CODE_BYTES)) {
       text.n -= CURRENCY_CODE_BYTES;
+      note_unit(unit, (struct slice){text.at + text.n, CURRENCY_CODE_BYTES});
+    }
     for (size_t i = 0; i < sizeof signs / sizeof *signs; i++) {
+      const size_t before_n = text.n;
       if (begins(text, signs[i])) skip(&text, strlen(signs[i]));
       if (ends(text, signs[i])) text.n -= strlen(signs[i]);
+      if (text.n < before_n) note_unit(unit, slice_of(signs[i]));
     }
     if (*is_negative) continue; /* A second minus stays, so that the cell is no number. */
     const bool has_brackets = begins(text, "(") && ends(text, ")");
@@ -182,11 +193,16 @@ static struct slice strip_symbols(struct slice text, bool *is_negative) {
   return text;
 }
 
+struct slice csv_find_unit(struct slice text) {
+  struct slice unit = {0};
+  strip_symbols(text, &(bool){false}, &unit);
+  return unit;
+}
+
 /* True for a dash next to a currency sign, which is how Excel's accounting format shows 0. */
 static bool is_dash_for_zero(struct slice text) {
-  bool is_negative;
   return text.n > 1 && memchr(text.at, '-', text.n) != NULL && memchr(text.at, '%', text.n) == NULL &&
-         strip_symbols(text, &is_negative).n == 0;
+         strip_symbols(text, &(bool){false}, &(struct slice){0}).n == 0;
 }
 
 /* A cell in quotes keeps its spaces, as in " - ". */
@@ -207,7 +223,7 @@ bool csv_number(struct slice text, enum csv_decimal decimal, bool allows_symbols
     return true;
   }
   if (allows_symbols)
-    text = strip_symbols(text, &is_negative);
+    text = strip_symbols(text, &is_negative, &(struct slice){0});
   else
     skip(&text, minus(text));
   if (is_negative) bytes_append(out, "-", 1);
@@ -296,27 +312,13 @@ bool csv_has_export_mark(struct slice text) {
 /* ---- Times ---- */
 
 bool csv_is_other_time(struct slice text) {
-  static const char form[] = "0000-00-00T00:00";
+  static const char form[] = "0000-00-00 00:00";
   if (text.n < strlen(form)) return false;
   for (size_t i = 0; i < strlen(form); i++) {
-    const char c = text.at[i];
-    if (form[i] == '0') {
-      if (c < '0' || c > '9') return false;
-    } else if (form[i] == 'T') {
-      if (c != 'T' && c != ' ') return false;
-    } else if (c != form[i]) {
-      return false;
-    }
+    const char c = text.at[i] == 'T' ? ' ' : text.at[i];
+    if (form[i] == '0' ? c < '0' || c > '9' : c != form[i]) return false;
   }
-  if (text.at[strcspn(form, "T")] == ' ') return true;
-  skip(&text, strlen(form));
-  /* An offset comes after the seconds and their fraction. An offset of zero sorts like UTC. */
-  while (begins(text, ":") || begins(text, ".") || begins(text, ",")) {
-    skip(&text, 1);
-    skip(&text, digits(text));
-  }
-  return (begins(text, "+") || begins(text, "-")) && !slice_is(text, "+00:00") && !slice_is(text, "+0000") &&
-         !slice_is(text, "+00");
+  return text.at[strcspn(form, " ")] == ' ' || memchr(text.at, ',', text.n) != NULL;
 }
 
 /* ---- True and false ---- */

@@ -5,6 +5,7 @@
 #include <math.h>
 
 #include "base/memory.h"
+#include "csv/overwrites.h"
 #include "json/text.h"
 
 enum {
@@ -18,7 +19,11 @@ enum {
 struct csv_stats {
   uint64_t missing, codes, booleans, words;
   uint64_t numbers[3];
-  struct csv_example no_number[3];
+  struct csv_example no_number[3]; /* a cell that is neither a number nor a word */
+  struct csv_example word;
+  struct csv_example with_unit;     /* a number with a currency or percent sign */
+  struct csv_example other_unit;    /* a later one with another such sign */
+  struct slice unit;                /* the sign of `with_unit` */
   struct csv_example proof[3];      /* a number that is valid only with this decimal separator */
   struct csv_example ambiguous;     /* a cell whose value depends on the decimal separator, such as 1.234 */
   struct csv_example thousands;     /* such a cell, which has thousands by the option `decimal` */
@@ -26,10 +31,10 @@ struct csv_stats {
   struct slice distinct[WORDS_MAX]; /* the first distinct words */
   size_t distinct_n;                /* number of distinct words, capped at WORDS_MAX + 1 */
   bool needs_groups;                /* an ambiguous cell is not a plain number with a decimal point */
-  bool has_other;                   /* a cell is neither a word nor a number, even without its symbols */
+  bool has_other;                   /* a cell is no word, and the option `numbers` cannot convert it */
   bool has_quoted_cells;            /* the option `null` would not apply to these */
   bool has_ordinary_cell;           /* a cell is bare, or has quotes that it needs */
-  bool needs_question;              /* a numeric column has other cells, and no question covers it yet */
+  struct csv_example unasked;       /* a cell among numbers that no question covers yet */
   bool is_chosen;                   /* the current question covers the column */
 
   /* These fields detect a row of totals at the end of the sheet. */
@@ -76,21 +81,27 @@ static bool is_missing(const struct csv *csv, const struct csv_column *column, s
   return false;
 }
 
+static const char *usual_null_word(struct slice text) {
+  if (slice_is(text, "NULL")) return "NULL";
+  return slice_is(text, "\\N") ? "\\N" : NULL;
+}
+
 bool csv_is_null(const struct csv *csv, const struct csv_cell *cell) {
+  const struct csv_options *options = &csv->options;
   if (cell->is_quoted) return false;
   if (cell->has_escapes && slice_is(cell->text, "\\N")) return true;
-  return csv->options.null != NULL && slice_is(cell->text, csv->options.null);
+  if (options->null != NULL) return slice_is(cell->text, options->null);
+  /* A user who says what a merge does with NULL has also said that the word is no text. */
+  return options->is_merge && options->nulls != CSV_NULLS_ASK && usual_null_word(cell->text) != NULL;
 }
 
 const char *csv_null_word(const struct csv *csv, const struct csv_cell *cell) {
   if (csv->options.null != NULL || csv->options.exported || cell->is_quoted) return NULL;
-  if (slice_is(cell->text, "NULL")) return "NULL";
-  return slice_is(cell->text, "\\N") ? "\\N" : NULL;
+  return usual_null_word(cell->text);
 }
 
 static bool is_empty(const struct csv_column *column, struct slice text) {
-  return text.n == 0 || column->is_left_out || column->is_skipped ||
-         (column->has_numbers && csv_is_word(text));
+  return text.n == 0 || column->is_left_out || column->is_skipped;
 }
 
 bool csv_is_left_out(const struct csv *csv, const struct csv_column *column, struct slice text) {
@@ -126,6 +137,17 @@ static void count_word(struct csv_stats *stats, struct slice text) {
   if (i == stats->distinct_n) stats->distinct_n++;
 }
 
+/* The option `numbers` drops only one unit from a column, since USD 12 and EUR 12 would become equal. */
+static void count_unit(struct csv_stats *stats, uint64_t line, struct slice text) {
+  const struct slice unit = csv_find_unit(text);
+  if (unit.n == 0) return;
+  if (stats->unit.n == 0) stats->unit = unit;
+  note(&stats->with_unit, line, text);
+  if (slice_equal(unit, stats->unit)) return;
+  note(&stats->other_unit, line, text);
+  stats->has_other = true;
+}
+
 /* True for a number such as 101,102,103, whose groups all have three digits. It may be a list of rooms. */
 static bool may_be_list(struct slice text, struct slice json) {
   enum { GROUP_DIGITS = 3 };
@@ -145,14 +167,20 @@ static void count_cell(struct csv *csv, const struct csv_column *column, struct 
   json->n = 0;
   for (enum csv_decimal d = CSV_DECIMAL_COMMA; d <= CSV_DECIMAL_POINT; d++) {
     const size_t begin = json->n;
-    if (!csv_column_number(column, text, d, json)) {
-      note(&stats->no_number[d], line, text);
-      continue;
-    }
+    if (!csv_column_number(column, text, d, json)) continue;
     n[d] = json->n - begin;
     stats->numbers[d]++;
     stats->last[d] = value_of((struct slice){(const char *)json->data + begin, n[d]});
   }
+
+  if (json->n == 0 && csv_is_word(text)) {
+    note(&stats->word, line, text);
+    count_word(stats, text);
+    return;
+  }
+  for (enum csv_decimal d = CSV_DECIMAL_COMMA; d <= CSV_DECIMAL_POINT; d++)
+    if (n[d] == 0) note(&stats->no_number[d], line, text);
+  if (json->n > 0 && (column->has_numbers || column->currency != NULL)) count_unit(stats, line, text);
 
   const size_t comma_n = n[CSV_DECIMAL_COMMA], point_n = n[CSV_DECIMAL_POINT];
   if (json->n > 0 && (comma_n == 0 || point_n == 0) && !may_be_list(text, slice_of_bytes(json))) {
@@ -164,11 +192,10 @@ static void count_cell(struct csv *csv, const struct csv_column *column, struct 
     const enum csv_decimal chosen = csv->options.decimal;
     if (n[chosen] > 0 && n[chosen] == smaller_of(comma_n, point_n)) note(&stats->thousands, line, text);
     stats->needs_groups = stats->needs_groups || point_n == 0 || memchr(text.at, ',', text.n) != NULL;
-  } else if (json->n == 0 && csv_is_word(text)) {
-    count_word(stats, text);
   } else if (json->n == 0 && !stats->has_other) {
     stats->has_other =
         !csv_number(text, CSV_DECIMAL_COMMA, true, json) && !csv_number(text, CSV_DECIMAL_POINT, true, json);
+    if (!stats->has_other) count_unit(stats, line, text);
   }
 }
 
@@ -185,15 +212,19 @@ static bool refuse_row(struct csv *csv, uint64_t line, size_t cells_n) {
   bool *is_asked = is_long ? &csv->check->asks_long_row : &csv->check->asks_short_row;
   if (*is_asked) return false;
   *is_asked = true;
+  const bool is_named = csv->options.columns != NULL;
   struct csv_question *question =
-      csv_ask(csv, line, "has %zu cell%s, but the header in line %" PRIu64 " has %zu. %s", cells_n,
-              cells_n == 1 ? "" : "s", columns->line, columns->named_n,
-              is_long ? "If a cell contains the separator, put the cell in quotes"
-                      : "If cells are missing, add them");
-  if (is_long) {
+      csv_ask(csv, line, "has %zu cell%s, but ", cells_n, cells_n == 1 ? "" : "s");
+  if (is_named)
+    bytes_printf(&question->sentence, "%scolumns names", csv_dashes(csv));
+  else
+    bytes_printf(&question->sentence, "the header in line %" PRIu64 " has", columns->line);
+  bytes_printf(&question->sentence, " %zu. %s", columns->named_n,
+               is_long ? "If a cell contains the separator, put the cell in quotes"
+                       : "If cells are missing, add them");
+  if (is_long && !is_named)
     csv_offer(question, "header", CSV_ASKS, slice_of("LINE"), "the column names are in a later line");
-    return false;
-  }
+  if (is_long) return false;
   if (csv->check->rows > 0) offer_last(question, csv->check->last_line);
   csv_offer(question, "short", CSV_SETS, slice_of("allow"),
             "accept short rows, and treat their last columns as empty");
@@ -282,7 +313,9 @@ void csv_columns_add_row(struct csv *csv) {
       stats->last[d] = 0;
     }
     stats->is_filled_last = false;
-    if (is_empty(column, text) || csv_is_null(csv, &row->cells[i])) continue;
+    if (is_empty(column, text)) continue;
+    overwrites_inspect_cell(csv, column, &row->cells[i]);
+    if (csv_is_null(csv, &row->cells[i])) continue;
     const char *null_word = csv_null_word(csv, &row->cells[i]);
     if (null_word != NULL) column->null_word = null_word;
     if (column->name.n == 0) csv_name_unnamed_column(csv, i);
@@ -406,10 +439,14 @@ static void offer_decimal(struct csv *csv, struct csv_question *question, size_t
                           enum csv_decimal decimal) {
   struct csv_answer *answer =
       csv_offer(question, "decimal", CSV_SETS, slice_of(decimal == CSV_DECIMAL_COMMA ? "comma" : "point"),
-                "%s is ", csv_show(text).text);
+                "%s is", csv_show(text).text);
   csv->cell.n = 0;
-  const bool is_number = csv_column_number(&csv->columns.all[i], text, decimal, &csv->cell);
-  bytes_append_slice(&answer->effect, is_number ? csv_shorten(slice_of_bytes(&csv->cell)) : slice_of("text"));
+  if (!csv_column_number(&csv->columns.all[i], text, decimal, &csv->cell)) {
+    bytes_append_string(&answer->effect, " text");
+  } else if (!csv_append_number_words(slice_of_bytes(&csv->cell), &answer->effect)) {
+    bytes_append_string(&answer->effect, " ");
+    bytes_append_slice(&answer->effect, csv_shorten(slice_of_bytes(&csv->cell)));
+  }
 }
 
 /* Decides the decimal separator. Returns false if the user has to be asked.
@@ -512,62 +549,127 @@ static bool is_among_text(const struct csv *csv, struct slice word, bool is_sett
   return false;
 }
 
-/* Asks about a non-numeric cell of column `first`. The question also covers other columns with that text. */
-static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
-  struct csv_stats *all_stats = csv->check->stats;
-  const struct csv_example example = all_stats[first].no_number[decimal_of(csv, first, is_settled)];
-  struct slice words[2 * WORDS_MAX];
-  size_t words_n = 0;
-  /* An answer is offered only if it would settle every column that the question covers. */
-  bool are_words = true;   /* The option `missing` can list all cells that are no numbers. */
-  bool are_numbers = true; /* The option `numbers` can convert or drop all such cells. */
+/* Starts a question about the unasked cell of column `first`. It also covers the other columns with that
+ * text, which become the chosen ones. */
+static struct csv_question *ask_about_unasked(struct csv *csv, size_t first) {
+  const struct csv_example example = csv->check->stats[first].unasked;
   for (size_t i = 0; i < csv->columns.n; i++) {
-    struct csv_stats *stats = &all_stats[i];
-    const struct csv_column *column = &csv->columns.all[i];
-    const enum csv_decimal decimal = decimal_of(csv, i, is_settled);
-    stats->is_chosen = stats->needs_question && slice_equal(stats->no_number[decimal].text, example.text);
-    if (!stats->is_chosen) continue;
-    stats->needs_question = false;
-    const enum csv_decimal other = other_decimal(decimal);
-    are_numbers = are_numbers && !column->has_numbers && !stats->has_other && stats->proof[other].line == 0;
-    are_words = are_words && stats->distinct_n <= WORDS_MAX &&
-                stats->numbers[decimal] + stats->words == column->filled;
-    /* `words` collects the different words of all these columns. */
-    for (size_t j = 0; are_words && j < stats->distinct_n; j++) {
-      size_t k = 0;
-      while (k < words_n && !slice_equal(words[k], stats->distinct[j])) k++;
-      are_words = k < sizeof words / sizeof *words && can_be_listed(stats->distinct[j]);
-      if (are_words && k == words_n) words[words_n++] = stats->distinct[j];
-    }
+    struct csv_stats *stats = &csv->check->stats[i];
+    stats->is_chosen = stats->unasked.line > 0 && slice_equal(stats->unasked.text, example.text);
+    if (stats->is_chosen) stats->unasked.line = 0;
   }
 
+  const struct csv_column *column = &csv->columns.all[first];
   struct csv_question *question = csv_ask_about(csv, first, example);
   const char *reason = ", which otherwise has numbers";
-  if (csv->columns.all[first].stored_kinds != 0) reason = ", where stored documents have numbers";
-  if (csv->columns.all[first].is_declared) reason = ", where the schema wants a number";
+  if (column->has_numbers) reason = ", which is to have numbers";
+  if (column->stored_kinds != 0) reason = ", where stored documents have numbers";
+  if (column->is_declared) reason = ", where the schema wants a number";
   bytes_append_string(&question->sentence, reason);
   name_others(csv, question, first);
-  if (csv_has_other_digits(example.text))
-    bytes_append_string(&question->sentence, ". Write numbers with the digits 0 to 9");
+  return question;
+}
+
+/* Collects the different words of the chosen columns. Returns 0 if an answer cannot list them all. */
+static size_t collect_words(const struct csv *csv, struct slice words[2 * WORDS_MAX]) {
+  size_t words_n = 0;
+  for (size_t i = 0; i < csv->columns.n; i++) {
+    const struct csv_stats *stats = &csv->check->stats[i];
+    if (!stats->is_chosen) continue;
+    if (stats->distinct_n > WORDS_MAX) return 0;
+    for (size_t j = 0; j < stats->distinct_n; j++) {
+      size_t k = 0;
+      while (k < words_n && !slice_equal(words[k], stats->distinct[j])) k++;
+      if (k == (size_t)2 * WORDS_MAX || !can_be_listed(stats->distinct[j])) return 0;
+      if (k == words_n) words[words_n++] = stats->distinct[j];
+    }
+  }
+  return words_n;
+}
+
+/* Asks about a word among the numbers of column `first`, such as n/a. */
+static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
+  const struct csv_stats *stats = &csv->check->stats[first];
+  struct csv_question *question = ask_about_unasked(csv, first);
+  struct slice words[2 * WORDS_MAX];
+  const size_t words_n = collect_words(csv, words);
+
   const char *null_word = csv->columns.all[first].null_word;
-  if (null_word != NULL && slice_is(example.text, null_word)) {
-    csv_offer(question, "null", CSV_SETS, example.text, "treat such cells as empty, in all columns");
-  } else if (contradicts_decimal(csv, first)) {
-    const enum csv_decimal other = other_decimal(csv->options.decimal);
-    if (all_stats[first].numbers[other] > all_stats[first].numbers[csv->options.decimal])
-      offer_decimal(csv, question, first, all_stats[first].proof[other].text, other);
-  } else if (are_words && words_n > 0) {
+  if (null_word != NULL && slice_is(stats->word.text, null_word)) {
+    csv_offer(question, "null", CSV_SETS, stats->word.text, "treat such cells as empty, in all columns");
+  } else if (words_n > 0) {
     /* R writes NA in every column, and the option `missing` would leave it in those of text. */
-    if (words_n == 1 && csv->options.null == NULL && !all_stats[first].has_quoted_cells &&
+    if (words_n == 1 && csv->options.null == NULL && !stats->has_quoted_cells &&
         is_among_text(csv, words[0], is_settled))
       csv_offer(question, "null", CSV_SETS, words[0], "treat such cells as empty, also in columns of text");
     struct bytes *list =
         &csv_offer(question, "missing", CSV_ADDS, words[0], "treat such cells as empty")->value;
     for (size_t i = 1; i < words_n; i++) bytes_printf(list, ",%.*s", (int)words[i].n, words[i].at);
+  } else {
+    csv_offer(question, "missing", CSV_ASKS, slice_of("WORD,..."), "treat cells with these words as empty");
   }
   offer_columns(csv, question, "text", "import these columns as text");
-  if (are_numbers)
-    offer_columns(csv, question, "numbers", "import as numbers, and drop words and symbols such as % or $");
+}
+
+/* Likewise for a cell with digits, such as $3 or 12 kg. */
+static void ask_about_symbols(struct csv *csv, size_t first, bool is_settled) {
+  const struct csv_stats *all_stats = csv->check->stats;
+  const struct slice example = all_stats[first].unasked.text;
+  struct csv_question *question = ask_about_unasked(csv, first);
+  if (csv_has_other_digits(example))
+    bytes_append_string(&question->sentence, ". Write numbers with the digits 0 to 9");
+  if (contradicts_decimal(csv, first)) {
+    const enum csv_decimal other = other_decimal(csv->options.decimal);
+    if (all_stats[first].numbers[other] > all_stats[first].numbers[csv->options.decimal])
+      offer_decimal(csv, question, first, all_stats[first].proof[other].text, other);
+  }
+  offer_columns(csv, question, "text", "import these columns as text");
+
+  /* The option `numbers` is offered only if it would settle every column that the question covers. */
+  for (size_t i = 0; i < csv->columns.n; i++) {
+    const struct csv_stats *stats = &all_stats[i];
+    const bool has_other_decimal = stats->proof[other_decimal(decimal_of(csv, i, is_settled))].line > 0;
+    if (stats->is_chosen && (csv->columns.all[i].has_numbers || stats->has_other || has_other_decimal))
+      return;
+  }
+  offer_columns(csv, question, "numbers", "import as numbers, and drop symbols such as % or $");
+}
+
+static void ask_about_units(struct csv *csv, size_t i) {
+  const struct csv_stats *stats = &csv->check->stats[i];
+  struct csv_question *question = csv_ask_about(csv, i, stats->other_unit);
+  bytes_printf(&question->sentence,
+               ", but line %" PRIu64 " has %s. Numbers would lose that difference, so give the units a "
+               "column of their own",
+               stats->with_unit.line, csv_show(stats->with_unit.text).text);
+  if (!csv->columns.all[i].is_declared)
+    csv_offer_column(csv, question, "text", i, "import this column as text");
+}
+
+/* True if each cell of column i that is no number needs a question. */
+static bool wants_only_numbers(const struct csv *csv, size_t i, bool is_settled) {
+  return is_numeric(csv, i, decimal_of(csv, i, is_settled)) && !csv_has_cell_kinds(&csv->columns.all[i]) &&
+         !refuses_odd_cells(csv, i);
+}
+
+/* Words and other cells have different answers, so a column that has both gets two questions. */
+static void ask_about_cells_among_numbers(struct csv *csv, bool is_settled) {
+  struct csv_stats *all_stats = csv->check->stats;
+  const size_t n = csv->columns.n;
+  for (size_t i = 0; i < n; i++)
+    if (wants_only_numbers(csv, i, is_settled)) all_stats[i].unasked = all_stats[i].word;
+  for (size_t i = 0; i < n && csv->questions_n < CSV_QUESTIONS_MAX; i++)
+    if (all_stats[i].unasked.line > 0) ask_about_words(csv, i, is_settled);
+
+  for (size_t i = 0; i < n; i++) {
+    if (!wants_only_numbers(csv, i, is_settled)) continue;
+    if (all_stats[i].other_unit.line > 0)
+      ask_about_units(csv, i);
+    else
+      all_stats[i].unasked = all_stats[i].no_number[decimal_of(csv, i, is_settled)];
+  }
+  for (size_t i = 0; i < n && csv->questions_n < CSV_QUESTIONS_MAX; i++)
+    if (all_stats[i].unasked.line > 0) ask_about_symbols(csv, i, is_settled);
 }
 
 static void ask_about_shortened(struct csv *csv) {
@@ -678,8 +780,6 @@ void csv_columns_decide(struct csv *csv) {
     filled_n++;
     if (is_decimal_doubtful && is_numeric(csv, i, decimal))
       column->doubtful_thousands = stats->thousands.text;
-    stats->needs_question = is_numeric(csv, i, decimal) && !csv_has_cell_kinds(column) &&
-                            stats->no_number[decimal].line > 0 && !refuses_odd_cells(csv, i);
     if (column->is_declared || column->is_quoted_text) continue;
     if (column->stored_kinds == KIND_TEXT || csv_has_cell_kinds(column)) continue;
     /* A column stays text unless all its values have another type. */
@@ -687,8 +787,7 @@ void csv_columns_decide(struct csv *csv) {
     if (stats->numbers[columns->decimal] == column->filled) column->kind = CSV_NUMBERS;
     if (column->wants_integers && column->has_integers) column->kind = CSV_NUMBERS;
   }
-  for (size_t i = 0; i < columns->n && csv->questions_n < CSV_QUESTIONS_MAX; i++)
-    if (check->stats[i].needs_question) ask_about_words(csv, i, is_settled);
+  ask_about_cells_among_numbers(csv, is_settled);
   ask_about_shortened(csv);
   csv_ask_about_stored(csv);
   ask_about_apostrophes(csv);
@@ -698,11 +797,10 @@ void csv_columns_decide(struct csv *csv) {
     const struct csv_stats *stats = &check->stats[i];
     if (column->kind != CSV_TEXT || column->filled == 0 || column->stays_text || column->is_id) continue;
     const uint64_t numbers = stats->numbers[CSV_DECIMAL_COMMA] + stats->numbers[CSV_DECIMAL_POINT];
-    column->could_be_numbers = !column->is_declared && !column->has_numbers && !stats->has_other;
+    const bool could_be_numbers = !column->is_declared && !column->has_numbers && !stats->has_other;
     /* An option for the column's type would go against the stored values. */
     const bool is_guessed = column->stored_kinds == 0;
-    column->has_signs =
-        is_guessed && column->could_be_numbers && numbers == 0 && stats->words * 2 < column->filled;
+    column->has_signs = is_guessed && could_be_numbers && numbers == 0 && stats->words * 2 < column->filled;
     column->could_be_values =
         is_guessed && (numbers + stats->booleans + stats->missing > 0 || column->has_json);
     /* In a column of text, the words of the option `missing` are ordinary values. */

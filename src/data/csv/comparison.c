@@ -34,7 +34,9 @@ static bool depends_on_stored(const struct csv *csv, const struct csv_column *co
   return !column->is_declared && !column->may_be_json && !column->has_times && !is_unknown;
 }
 
-static void seek_column(struct csv_comparison *c, size_t i) {
+/* Seeks the two fields that column i may fill, in these roles: that with its whole name, which is then in
+ * c->text, and that at its path. */
+static void seek_fields(struct csv_comparison *c, size_t i, enum sought flat, enum sought nested) {
   const struct csv_column *column = &c->csv->columns.all[i];
   c->text.n = c->pointer.n = 0;
   if (column->is_guessed_id)
@@ -42,14 +44,19 @@ static void seek_column(struct csv_comparison *c, size_t i) {
   else
     json_decode(slice_of_bytes(&column->member), &c->text);
   pointer_append_token(&c->pointer, slice_of_bytes(&c->text));
-  seek(c, SOUGHT_FLAT, i);
-  c->unseen_n++;
+  seek(c, flat, i);
 
   c->pointer.n = 0;
   for (size_t step = 0; step < column->path.n; step++) {
     pointer_append_token(&c->pointer, column->path.steps[step].name);
-    seek(c, step + 1 < column->path.n ? SOUGHT_PARENT : SOUGHT_NESTED, i);
+    seek(c, step + 1 < column->path.n ? SOUGHT_PARENT : nested, i);
   }
+}
+
+static void seek_column(struct csv_comparison *c, size_t i) {
+  const struct csv_column *column = &c->csv->columns.all[i];
+  seek_fields(c, i, SOUGHT_FLAT, SOUGHT_NESTED);
+  c->unseen_n++;
 
   /* A column Price would become a new field, and leave each stored price as it is. */
   if (!c->csv->options.changes_documents || column->is_id || column->is_renamed || column->field.is_listed)
@@ -116,6 +123,7 @@ struct csv_comparison *csv_comparison_new(struct csv *csv, struct csv_key key, u
   for (size_t i = 0; i < csv->columns.n && stored_n > 0; i++) {
     const struct csv_column *column = &csv->columns.all[i];
     if (depends_on_stored(csv, column) && (!c->fields[i].is_key || column->is_guessed_id)) seek_column(c, i);
+    if (has_key && column->risks != 0 && !c->fields[i].is_key) seek_fields(c, i, SOUGHT_RISK, SOUGHT_RISK);
   }
   if (c->names.n > 0) qsort(c->names.at, c->names.n, sizeof *c->names.at, compare_names);
   if (!has_key) return c;
@@ -128,6 +136,7 @@ struct csv_comparison *csv_comparison_new(struct csv *csv, struct csv_key key, u
   c->keys.refuses_near = may_be_near && csv->options.near_keys == CSV_NEAR_KEYS_REFUSE;
   memcpy(c->keys.seed, csv->options.seed, sizeof c->keys.seed);
   near_keys_reserve(&c->keys, csv->documents);
+  if (stored_n > 0) overwrites_open(&c->overwrites, csv);
   csv_rewind(csv);
   return c;
 }
@@ -143,6 +152,7 @@ void csv_comparison_free(struct csv_comparison *c) {
   bytes_close(&c->repeated_id);
   json_paths_close(&c->id);
   near_keys_close(&c->keys);
+  overwrites_close(&c->overwrites);
   free(c);
 }
 
@@ -151,7 +161,7 @@ size_t csv_comparison_bytes(const struct csv_comparison *c) {
   if (c == NULL) return 0;
   return c->fields_n * sizeof *c->fields + (size_t)c->names.capacity * NAME_BYTES +
          (size_t)c->keys.forms.capacity * KEY_BYTES + c->keys.near.capacity + c->keys.own.capacity +
-         c->keys.other.capacity + c->keys.form.capacity + c->text.capacity;
+         c->keys.other.capacity + c->keys.form.capacity + c->text.capacity + overwrites_bytes(&c->overwrites);
 }
 
 bool csv_comparison_read_keys(struct csv_comparison *c, size_t *budget) {
@@ -165,6 +175,7 @@ bool csv_comparison_read_keys(struct csv_comparison *c, size_t *budget) {
     }
 
     const bool is_new = near_keys_add_row(&c->keys, c->csv);
+    if (c->keys.hash != 0) overwrites_add_row(&c->overwrites, c->csv, c->keys.hash);
     budget_spend(budget, KEY_UNITS + KEY_BYTE_UNITS * c->keys.own.n);
     if (is_new || c->repeated_line > 0 || !has_guessed_id(c)) continue;
     c->repeated_line = c->csv->row.line;
@@ -241,6 +252,10 @@ static void note_value(struct csv_comparison *c, const struct walk *walk, const 
                        struct slice value) {
   struct stored_field *field = &c->fields[name->column];
   const struct csv_column *column = &c->csv->columns.all[name->column];
+  if (name->role == SOUGHT_RISK) {
+    if (walk->is_matched) overwrites_add_stored(&c->overwrites, c->csv, c->keys.hash, name->column, value);
+    return;
+  }
   if (column->is_guessed_id) {
     if (json_type(value) != JSON_NULL) note_id_field(c, walk->document, value);
     return;
@@ -367,7 +382,8 @@ struct slice csv_comparison_next_field(const struct csv_comparison *c, enum csv_
                              : has_values(&c->fields[name->column]);
     /* A parent has the nested fields within it, and shows whether it is an object. */
     const bool is_top_level = memchr(name->pointer.data + 1, '/', name->pointer.n - 1) == NULL;
-    if (which == CSV_ALL_FIELDS ? is_top_level : !is_seen && name->role != SOUGHT_PARENT)
+    const bool gives_type = name->role == SOUGHT_FLAT || name->role == SOUGHT_NESTED;
+    if (which == CSV_ALL_FIELDS ? is_top_level : !is_seen && gives_type)
       return slice_of_bytes(&name->pointer);
   }
   return (struct slice){0};
@@ -389,7 +405,7 @@ void csv_comparison_apply(struct csv_comparison *c) {
 
   /* Most files agree with the stored documents, and need no second check. But a question may have other
    * answers now, or none. */
-  bool is_unchanged = c->repeated_line == 0 && !c->has_id_field;
+  bool is_unchanged = c->repeated_line == 0 && !c->has_id_field && !c->overwrites.is_any_found;
   if (csv_count_all_questions(csv) > 0 && c->fields_n > 0 && (c->stored_n > 0 || csv->options.by != NULL))
     is_unchanged = false;
   for (size_t i = 0; i < c->fields_n && is_unchanged; i++)

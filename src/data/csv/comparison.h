@@ -5,6 +5,7 @@
  * question.
  * - A key or id gets the type that it has in its document. If it only nearly matches a stored one, its row is
  *   refused (near_keys.h).
+ * - A NULL or a respelled date that meets a stored value is a question (overwrites.h).
  * - Stored names decide whether address.city is nested, and whether ID can be the id.
  *
  * The module does no I/O, so the caller fetches the documents, in any order and as often as it likes:

@@ -419,8 +419,10 @@ static void find_layout(struct csv *csv, size_t *budget) {
   if (!has_hint && options->separator == CSV_SEPARATOR_AUTO) is_found = find_separator(csv);
   if (options->separator != CSV_SEPARATOR_AUTO)
     csv->reader.separator = separators[options->separator].separator;
-  if (is_found && options->header == 0 && options->exported) find_exported_header(csv);
-  if (is_found && options->header == 0) skip_title(csv);
+  /* Without a header, nothing tells a title from a row with gaps. */
+  const bool seeks_header = is_found && options->header == 0 && options->columns == NULL;
+  if (seeks_header && options->exported) find_exported_header(csv);
+  if (seeks_header && options->header == 0) skip_title(csv);
   /* Lines that the options skip may have any quotes, and would prove nothing. */
   const bool reads_all_lines = options->header == 0 && options->last == 0;
   if (is_found && reads_all_lines && options->schema != NULL && options->escapes == CSV_ESCAPES_AUTO)
@@ -501,12 +503,36 @@ void csv_restart(struct csv *csv, struct csv_comparison *comparison) {
   csv_close(&first);
 }
 
+/* Names the columns by the option `columns`. csv->row is the first row, which began at `before`, and is read
+ * again as data. Returns false after a question that prevents reading the rows. */
+static bool open_named_columns(struct csv *csv, struct csv_reader before, size_t *budget) {
+  const struct slice list = slice_of(csv->options.columns);
+  struct csv_row first = csv->row;
+  struct csv_reader names = {
+      .at = list.at, .end = list.at + list.n, .separator = ',', .line = before.line, .rows = before.rows};
+  csv->reader = before;
+  csv->row = (struct csv_row){0};
+
+  /* The list is read like a header. The check of JSON finds a name that is not UTF-8. */
+  csv->cell.n = 0;
+  name_quote(list, &csv->cell);
+  const bool is_valid = read_row(&names, &csv->row) == CSV_ROW && names.at == names.end &&
+                        json_check(slice_of_bytes(&csv->cell), csv->options.seed, &(struct json_error){0});
+  if (!is_valid)
+    csv_ask(csv, 0, "%scolumns must be one line of names with commas, in UTF-8", csv_dashes(csv));
+  if (is_valid && csv->options.header == 0) csv_compare_with_first_row(csv, &first);
+  budget_spend(budget, csv->row.cells_n * (csv->row.cells_n + first.cells_n));
+  free(first.cells);
+  return csv->questions_n == 0 && csv_columns_open(csv);
+}
+
 /* Checks the next row, which may be a title, the header, or data. */
 static void check_row(struct csv *csv, size_t *budget) {
   struct csv_check *check = csv->check;
   assert(check->stage == CSV_FINDING_NAMES || check->stage == CSV_READING_ROWS);
   const uint64_t header = csv->options.header;
-  const char *begin = csv->reader.at;
+  const bool is_named = csv->options.columns != NULL;
+  const struct csv_reader before = csv->reader;
   const enum csv_found found = take_row(csv, budget);
   const bool has_names = check->stage == CSV_READING_ROWS;
   const bool is_blank = found >= CSV_NO_ROW || count_filled(&csv->row) == 0;
@@ -515,20 +541,23 @@ static void check_row(struct csv *csv, size_t *budget) {
             "begins a row of more than %d cells or %d MiB, or has a quote that is not closed. `coracle "
             "import` accepts larger rows",
             CSV_COLUMNS_MAX, CSV_ROW_BYTES_MAX >> 20);
-  } else if (!has_names && header > 0 && (found == CSV_NO_ROW || csv->row.line > header)) {
+  } else if (!has_names && !is_named && header > 0 && (found == CSV_NO_ROW || csv->row.line > header)) {
     csv_ask(csv, 0, "%sheader names line %" PRIu64 ", but no row begins in that line",
             csv->options.is_request ? "the parameter " : "--", header);
   } else if (found == CSV_NO_ROW) {
     if (!has_names) csv_ask(csv, 0, "the file is empty");
-  } else if (is_blank || csv->row.line < header) {
+  } else if (is_blank || csv->row.line < header || (is_named && csv->row.line == header)) {
     csv->row.is_apart = true;
+    return;
+  } else if (!has_names && is_named) {
+    check->stage = open_named_columns(csv, before, budget) ? CSV_MATCHING_NAMES : CSV_DONE;
     return;
   } else if (has_names && csv_repeats_header(csv)) {
     csv->repeated_headers_n++;
     csv->row.is_apart = false;
     return;
   } else {
-    check_quotes(csv, found, begin);
+    check_quotes(csv, found, before.at);
     csv_inspect_text(csv);
     csv_inspect_quotes(csv);
     if (has_names) {

@@ -35,6 +35,7 @@ enum csv_decimal { CSV_DECIMAL_AUTO, CSV_DECIMAL_COMMA, CSV_DECIMAL_POINT };
 enum csv_quotes { CSV_QUOTES_AUTO, CSV_QUOTES_DOUBLE, CSV_QUOTES_NONE };
 enum csv_short { CSV_SHORT_REFUSE, CSV_SHORT_ALLOW };
 enum csv_near_keys { CSV_NEAR_KEYS_REFUSE, CSV_NEAR_KEYS_ALLOW };
+enum csv_nulls { CSV_NULLS_ASK, CSV_NULLS_STORE, CSV_NULLS_IGNORE };
 enum csv_escapes { CSV_ESCAPES_AUTO, CSV_ESCAPES_BACKSLASH, CSV_ESCAPES_NONE };
 enum csv_dates { CSV_DATES_AUTO, CSV_DAY_FIRST, CSV_MONTH_FIRST };
 enum csv_unix_unit { CSV_UNIX_AUTO, CSV_UNIX_SECONDS, CSV_UNIX_MILLISECONDS };
@@ -45,6 +46,7 @@ enum csv_unix_unit { CSV_UNIX_AUTO, CSV_UNIX_SECONDS, CSV_UNIX_MILLISECONDS };
 #define CSV_QUOTES "auto|double|none"
 #define CSV_SHORTS "refuse|allow"
 #define CSV_NEAR_KEYS "refuse|allow"
+#define CSV_NULLS "ask|store|ignore"
 #define CSV_ESCAPES "auto|backslash|none"
 #define CSV_DATE_ORDERS "auto|dmy|mdy"
 #define CSV_UNIX_UNITS "auto|seconds|milliseconds"
@@ -66,9 +68,10 @@ struct csv_options {
   enum csv_escapes escapes;
   enum csv_short short_rows; /* the option `short`: whether rows may have fewer cells than the header */
   uint64_t header;           /* line number of the header; 0: the first line after any title */
+  const char *columns;       /* list of the names for a file without a header, or in place of `header` */
   uint64_t last;             /* line number of the sheet's last row; 0: the end of the file */
   const char *text;          /* list of the columns that stay text */
-  const char *numbers;       /* list of the numeric columns, from which symbols and words are dropped */
+  const char *numbers;       /* list of the numeric columns, from which symbols are dropped */
   const char *missing;       /* list of the words that mean "no value" among numbers or booleans */
   const char *null;          /* the word that means "no value" in any column, unless it is in quotes */
   const char *id;            /* the column that becomes the field "id"; NULL: the column named id; "": none */
@@ -84,6 +87,7 @@ struct csv_options {
   const char *by;         /* list of the columns by which rows find their documents; NULL: by their ids */
   bool new_ids;           /* the option `new-ids`: rows without a column named id get generated ids */
   enum csv_near_keys near_keys;
+  enum csv_nulls nulls;              /* what a merge does with NULL, or with the word of `null` */
   struct csv_comparison *comparison; /* not owned; csv_comparison_apply() sets it; may be NULL */
   /* These four apply to the dates and times of a strict schema, and to the columns in `times`. */
   enum csv_unix_unit unix_unit; /* the option `unix`: the unit of times that are numbers */
@@ -116,7 +120,7 @@ struct csv_answer {
   const char *option; /* static; "decimal" */
   enum csv_answer_kind kind;
   struct bytes value;  /* owned; "comma" */
-  struct bytes effect; /* owned; explains the answer: "“1.250” is 1250" */
+  struct bytes effect; /* owned; explains the answer: "“1.200” is one point two" */
 };
 
 enum { CSV_ANSWERS_MAX = 11, CSV_QUESTIONS_MAX = 32 };
@@ -198,7 +202,7 @@ struct csv_column {
   uint64_t filled;           /* number of cells that become a field of their document */
   const char *null_word;     /* NULL or \N, if a cell has that without the option `null`; static */
   bool is_id;                /* the column holds the ids, which stay text unless `wants_integers` */
-  bool wants_integers;       /* the option `numbers` lists the ids; it drops no symbol or word from those */
+  bool wants_integers;       /* the option `numbers` lists the ids; it drops no symbol from those */
   bool has_integers;         /* the ids are all integers, spelled as JSON spells them */
   bool has_other_times;      /* a cell is a time that sorts wrongly among those of the clients */
   bool is_left_out;          /* the column is CSV_REFUSED */
@@ -208,7 +212,6 @@ struct csv_column {
   bool is_quoted_text;       /* its cells look like numbers or booleans, but their quotes keep them text */
   bool has_signs;            /* a text column that the option `numbers` would make numeric */
   bool could_be_values;      /* a text column in which some cells look like numbers or booleans */
-  bool could_be_numbers;     /* a text column in which each cell is a word, or a number with any symbols */
   struct slice missing_word; /* the first unquoted cell that the option `missing` lists; may be empty */
 
   /* nesting.c */
@@ -219,11 +222,11 @@ struct csv_column {
   /* stored_types.c */
   unsigned stored_kinds; /* the kinds that its cells must have, like the stored values; 0: it is guessed */
   bool has_stored_keys;  /* rows find stored documents by it, so no question offers to change its type */
-  bool has_stored_dates; /* all stored values are dates or times */
   bool has_integer_keys; /* a text column whose integers become numbers, like the stored keys */
   bool may_lack_digits;  /* a cell is longer than a spreadsheet's numbers, or has an exponent */
   struct csv_example misfit; /* its first cell that has none of `stored_kinds` */
   unsigned key_kind;         /* near_keys.c: the kind of the current row's stored key, or 0 */
+  unsigned risks;            /* overwrites.h: has the bit 1 << csv_risk for each risk of its cells */
 
   struct field_summary field; /* all zero without a schema */
   bool is_declared;     /* the schema has decided `kind`; only then is it CSV_DATES, CSV_TIMES or CSV_JSON */
@@ -279,7 +282,7 @@ struct csv_branch {
 struct csv_columns {
   struct csv_column *all; /* owned */
   size_t n, named_n;      /* number of columns, with and without the unnamed ones on the right */
-  uint64_t line;          /* line number of the header */
+  uint64_t line;          /* line number of the header, or of the first row if there is none */
   enum csv_decimal decimal;
   enum csv_dates dates; /* CSV_DATES_AUTO if no date depends on it */
   struct bytes kept_id; /* owned; the quoted field of csv/id_copy.h; may be empty */

@@ -148,6 +148,9 @@ static void check_date(struct csv *csv, size_t i, struct slice text) {
     return;
   }
   column->has_written_dates = true;
+  /* No answer can make a day of 0000-00-00, so such a cell only costs its row. */
+  const bool may_swap = date.form != DATE_UNAMBIGUOUS && calendar_has_day(date.year, date.day, date.month);
+  if (!may_swap && !calendar_has_day(date.year, date.month, date.day)) return;
   check_day_and_month(csv, i, &date);
   if (date.has_short_year) note_cell(csv, &doubts->short_year, i);
   if (column->kind != CSV_TIMES) return;
@@ -270,9 +273,7 @@ static void decide_date_order(struct csv *csv) {
 
 static void offer_text(const struct csv *csv, struct csv_question *question, struct csv_example example) {
   if (csv->columns.all[example.column].has_stored_keys) return;
-  struct csv_answer *answer =
-      csv_offer(question, "text", CSV_ADDS, (struct slice){0}, "keep this column's text as it is");
-  csv_append_column_name(csv, example.column, &answer->value);
+  csv_offer_column(csv, question, "text", example.column, "keep this column's text as it is");
 }
 
 void csv_decide_json_column(struct csv *csv, struct csv_column *column) {

@@ -7,7 +7,7 @@
 enum { ROWS_COMPARED = 16 }; /* with the header; the first row alone may have gaps */
 
 bool csv_should_ask_header(struct csv *csv) {
-  const bool is_first = csv->options.header == 0 && !csv->check->asks_header;
+  const bool is_first = csv->options.header == 0 && csv->options.columns == NULL && !csv->check->asks_header;
   csv->check->asks_header = true;
   return is_first;
 }
@@ -16,6 +16,7 @@ void csv_offer_header(struct csv_question *question, const char *effect) {
   char digits[U64_DIGITS_MAX];
   csv_offer(question, "header", CSV_SETS, slice_of_u64(question->line, digits), "%s", effect);
   csv_offer(question, "header", CSV_ASKS, slice_of("LINE"), "the column names are in a later line");
+  csv_offer(question, "columns", CSV_ASKS, slice_of("NAME,..."), "the file has no header; name its columns");
 }
 
 /* ---- A header that looks like data ---- */
@@ -70,9 +71,7 @@ static bool are_alike(struct slice name, struct slice cell) {
 
 static void ask_about_name(struct csv *csv, struct slice name) {
   if (!csv_should_ask_header(csv)) return;
-  csv_offer_header(csv_ask(csv, csv->columns.line,
-                           "should have the column names, but %s looks like data. If the sheet has no "
-                           "header line, add one",
+  csv_offer_header(csv_ask(csv, csv->columns.line, "should have the column names, but %s looks like data",
                            csv_show(name).text),
                    "use this line as the header");
 }
@@ -102,6 +101,29 @@ void csv_check_lone_header(struct csv *csv) {
     if (name.n > 0 && (is_digit(*name.at) || is_email_address(name) || is_url(name) || is_uuid(name)))
       ask_about_name(csv, name);
   }
+}
+
+/* ---- A first row that looks like a header ---- */
+
+void csv_compare_with_first_row(struct csv *csv, const struct csv_row *first) {
+  const struct csv_row *names = &csv->row;
+  size_t found_n = 0;
+  for (size_t i = 0; i < names->cells_n; i++) {
+    const struct slice name = names->cells[i].text;
+    size_t j = 0;
+    while (j < first->cells_n && !slice_equal_caseless(name, first->cells[j].text)) j++;
+    if (name.n > 0 && j < first->cells_n) found_n++;
+  }
+  /* The user may have respelled some names, while a row of data hardly has most of them. */
+  if (2 * found_n <= names->cells_n) return;
+
+  char digits[U64_DIGITS_MAX];
+  const char *dashes = csv_dashes(csv);
+  struct csv_question *question = csv_ask(
+      csv, first->line, "has the names that %scolumns gives, so the file has a header. Leave %scolumns out",
+      csv->options.is_request ? "the parameter " : dashes, dashes);
+  csv_offer(question, "header", CSV_SETS, slice_of_u64(first->line, digits),
+            "skip this line, and use the given names in its place");
 }
 
 /* ---- A repeated header ---- */

@@ -4,9 +4,11 @@
  *     csv.c               splits the text into rows, and turns them into documents
  *     header.c            doubts a header that looks like data, and finds its repetitions
  *     cells.c             parses a cell as a number or a boolean
+ *     number_words.c      spells a number out, for a question
  *     bare_keys.c         undoes what a spreadsheet may have done to a key
  *     comparison.c        collects what the stored documents have in the columns' fields
  *     near_keys.c         compares the keys of the rows with the stored ones
+ *     overwrites.c        asks about cells that could harm a stored value
  *     stored_types.c      reads a column as the type of its stored values
  *     nesting.c           decides which columns fill fields within objects
  *     dates.c             parses a cell as a date or a time, with timezone.c
@@ -123,6 +125,8 @@ enum { CSV_DIGITS_MAX = 15 }; /* precision of a double, which spreadsheets and J
 bool csv_number(struct slice, enum csv_decimal, bool allows_symbols, struct bytes *out);
 /* Like csv_number(), with the spellings that the column's options and its field allow. */
 bool csv_column_number(const struct csv_column *, struct slice, enum csv_decimal, struct bytes *out);
+/* Returns the currency or percent sign that csv_number() would drop as a symbol; may be empty. */
+struct slice csv_find_unit(struct slice);
 /* Returns the currency sign at either end of the text, or NULL. */
 const char *csv_find_currency(struct slice);
 /* True if the text begins with an apostrophe that an export may have added. */
@@ -133,7 +137,7 @@ bool csv_is_code(struct slice);
 bool csv_is_integer(struct slice);
 /* Likewise for an integer of any length. */
 bool csv_is_long_integer(struct slice);
-/* True for a date and time with a space for the T, or with an offset from UTC. */
+/* True for a date and time with a space for the T, or with a decimal comma. */
 bool csv_is_other_time(struct slice);
 /* True for a long number that a spreadsheet has rounded, such as 4.00638E+12. */
 bool csv_is_shortened(struct slice);
@@ -145,6 +149,11 @@ bool csv_is_word(struct slice);
 bool csv_boolean(struct slice, bool *is_true);
 /* Likewise for a cell that must be a boolean, so that t, 1 and yes count too. */
 bool csv_declared_boolean(struct slice, bool *is_true);
+
+/* ---- number_words.c ---- */
+
+/* Appends a JSON number in words, each behind a space. Returns false, and appends nothing, if it is long. */
+bool csv_append_number_words(struct slice json, struct bytes *out);
 
 /* ---- names.c ---- */
 
@@ -194,10 +203,12 @@ void csv_ask_about_stored(struct csv *);
 
 /* ---- header.c ---- */
 
-/* True if the user should be asked about the header: only once, and not if the option `header` is set. */
+/* True if the user should be asked about the header: only once, and not if an option has settled it. */
 bool csv_should_ask_header(struct csv *);
-/* Offers to take the question's line for the header, with this effect, or a later line. */
+/* Offers to take the question's line for the header, with this effect, a later line, or none. */
 void csv_offer_header(struct csv_question *, const char *effect);
+/* Asks if the file's first row has the names of the option `columns`, which are in csv->row. */
+void csv_compare_with_first_row(struct csv *, const struct csv_row *first);
 /* Asks if the header looks like csv->row, which has data. */
 void csv_compare_with_header(struct csv *);
 /* Asks if the header of a file without rows looks like data. */
@@ -255,7 +266,7 @@ void csv_columns_add_row(struct csv *);
 void csv_columns_decide(struct csv *);
 /* True if the cell is omitted from its document. */
 bool csv_is_left_out(const struct csv *, const struct csv_column *, struct slice);
-/* True if the option `null` or `escapes` makes the cell empty. */
+/* True if the option `null`, `nulls` or `escapes` makes the cell empty. */
 bool csv_is_null(const struct csv *, const struct csv_cell *);
 
 /* Returns "NULL" or "\\N" if the cell is that word, and no option says what it means. Otherwise NULL. */
@@ -313,6 +324,9 @@ void csv_append_document(struct csv *, struct bytes *out);
 /* Adds a question that starts with "line N ", unless `line` is 0. The result is valid until the next call. */
 __attribute__((format(printf, 3, 4))) struct csv_question *csv_ask(struct csv *, uint64_t line,
                                                                    const char *format, ...);
+/* Offers to add column i to an option that is a list. */
+void csv_offer_column(const struct csv *, struct csv_question *, const char *option, size_t i,
+                      const char *effect);
 void csv_offer_escapes(struct csv_question *);
 /* Cuts the text to CSV_SHOWN_BYTES, at a character boundary. */
 struct slice csv_shorten(struct slice);

@@ -209,12 +209,9 @@ void csv_name_columns(struct csv *csv) {
     columns->all[i].is_one_field = csv->options.exported && name->n > 0 && name->data[0] == '\'';
     if (columns->all[i].is_one_field) bytes_consume(name, 1);
     if (is_number && csv_should_ask_header(csv))
-      csv_offer_header(
-          csv_ask(
-              csv, names->line,
-              "should have the column names, but has the number %s. If the sheet has no header line, add one",
-              csv_show(text).text),
-          "use this line as the header");
+      csv_offer_header(csv_ask(csv, names->line, "should have the column names, but has the number %s",
+                               csv_show(text).text),
+                       "use this line as the header");
     if (csv_find_name(columns, slice_of_bytes(name)) != NULL && csv_should_ask_header(csv))
       csv_offer_header(
           csv_ask(csv, names->line, "should have the column names, but has %s twice", csv_show(text).text),
@@ -222,6 +219,13 @@ void csv_name_columns(struct csv *csv) {
     /* A user who sets `header` has confirmed the line, so unnamed columns get default names. */
     if (name->n > 0 || csv->options.header > 0) name_column(csv, i, name);
     columns->all[i].is_left_out = slice_is(slice_of_bytes(&columns->all[i].name), CSV_REFUSED);
+  }
+
+  /* pandas and R write the labels of their rows into a first column without a name. */
+  if (columns->all[0].name.n == 0) {
+    name->n = 0;
+    bytes_append_string(name, "column1");
+    name_column(csv, 0, name);
   }
   mark_listed(csv, "skip", mark_skipped);
   if (csv->options.rename == NULL) return;
@@ -235,10 +239,6 @@ void csv_name_unnamed_column(struct csv *csv, size_t i) {
         csv_ask(csv, csv->columns.line, "has no name for column %zu, which has %s in line %" PRIu64, i + 1,
                 csv_show(csv->row.cells[i].text).text, csv->row.line);
     csv_offer_header(question, "use this line as the header, and name unnamed columns by their position");
-    /* pandas and R write their row numbers into an unnamed first column. */
-    if (i == 0)
-      csv_append_column_name(
-          csv, i, &csv_offer(question, "skip", CSV_ADDS, (struct slice){0}, "leave this column out")->value);
   }
   csv->cell.n = 0;
   if (csv->columns.all[i].member.n == 0) name_column(csv, i, &csv->cell);

@@ -178,9 +178,10 @@ static enum form last_form_of_row(const struct near_keys *keys, const struct csv
 bool near_keys_add_row(struct near_keys *keys, const struct csv *csv) {
   const struct hash_layout layout = HASH_LAYOUT(struct key_form);
   struct slice texts[CSV_KEY_FIELDS_MAX];
+  keys->hash = 0;
   if (!near_keys_find_texts(keys, csv, texts)) return true;
-  struct key_form *entry =
-      hash_table_find_or_add(&keys->forms, hash_form(keys, texts, FORM_TEXT, NULL), layout);
+  keys->hash = hash_form(keys, texts, FORM_TEXT, NULL);
+  struct key_form *entry = hash_table_find_or_add(&keys->forms, keys->hash, layout);
   if (entry->is_text) return false;
   entry->is_text = true;
   keys->unmatched_n++;
@@ -248,8 +249,10 @@ static void keep_if_converted(struct near_keys *keys, const struct slice texts[]
 
 bool near_keys_add_stored(struct near_keys *keys, const struct slice values[]) {
   struct slice texts[CSV_KEY_FIELDS_MAX];
+  keys->hash = 0;
   if (!find_stored_texts(keys, values, texts)) return false;
-  struct key_form *entry = find_form(keys, hash_form(keys, texts, FORM_TEXT, NULL));
+  keys->hash = hash_form(keys, texts, FORM_TEXT, NULL);
+  struct key_form *entry = find_form(keys, keys->hash);
   const bool is_in_file = entry != NULL && entry->is_text;
   if (is_in_file) note_match(keys, entry, values);
   if (!keys->refuses_near) return is_in_file;

@@ -48,6 +48,7 @@ struct near_keys {
 
   struct hash_table forms;     /* the texts and bare texts of the file's keys */
   uint64_t unmatched_n;        /* texts of the file that no stored key has had so far */
+  uint64_t hash;               /* of the text of the latest row's or stored key; 0: it was incomplete */
   unsigned scientific_lengths; /* has bit n if a row has a key in scientific notation with n digits */
   bool has_converted_key;      /* a row's key may be a spreadsheet's date, time or boolean */
   unsigned matched_kinds[CSV_KEY_FIELDS_MAX]; /* of the stored keys that have such a text */

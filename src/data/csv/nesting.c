@@ -100,8 +100,7 @@ static struct csv_question *ask_about_path(struct csv *csv, size_t i, const char
   pointer_append_token(&field, slice_of_bytes(&csv->cell));
   offer_renaming(csv, question, i, slice_of_bytes(&field),
                  "store it in one field, and keep the dots in its name");
-  csv_append_column_name(
-      csv, i, &csv_offer(question, "skip", CSV_ADDS, (struct slice){0}, "leave this column out")->value);
+  csv_offer_column(csv, question, "skip", i, "leave this column out");
   bytes_close(&field);
   return question;
 }

@@ -80,6 +80,7 @@ bool csv_set_option(struct csv_options *options, const char *name, const char *v
     options->id = value;
     return true;
   }
+  if (strcmp(name, "columns") == 0) return set_text(&options->columns, value, LIST_BYTES_MAX, why);
   if (strcmp(name, "by") == 0) return set_text(&options->by, value, LIST_BYTES_MAX, why);
   if (strcmp(name, "text") == 0) return set_text(&options->text, value, LIST_BYTES_MAX, why);
   if (strcmp(name, "numbers") == 0) return set_text(&options->numbers, value, LIST_BYTES_MAX, why);
@@ -109,6 +110,9 @@ bool csv_set_option(struct csv_options *options, const char *name, const char *v
   } else if (strcmp(name, "near_keys") == 0) {
     is_right = choose(CSV_NEAR_KEYS, value, &chosen, why);
     options->near_keys = chosen;
+  } else if (strcmp(name, "nulls") == 0) {
+    is_right = choose(CSV_NULLS, value, &chosen, why);
+    options->nulls = chosen;
   } else if (strcmp(name, "short") == 0) {
     is_right = choose(CSV_SHORTS, value, &chosen, why);
     options->short_rows = chosen;
@@ -199,6 +203,12 @@ struct csv_answer *csv_offer(struct csv_question *question, const char *option, 
   append(&answer->effect, format, arguments);
   va_end(arguments);
   return answer;
+}
+
+void csv_offer_column(const struct csv *csv, struct csv_question *question, const char *option, size_t i,
+                      const char *effect) {
+  struct csv_answer *answer = csv_offer(question, option, CSV_ADDS, (struct slice){0}, "%s", effect);
+  csv_append_column_name(csv, i, &answer->value);
 }
 
 void csv_offer_escapes(struct csv_question *question) {

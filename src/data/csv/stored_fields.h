@@ -3,6 +3,7 @@
 #define CORACLE_CSV_STORED_FIELDS_H
 
 #include "csv/near_keys.h"
+#include "csv/overwrites.h"
 
 /* A summary of some stored values. A null has no type that could change, so it does not count. */
 struct stored_values {
@@ -31,7 +32,7 @@ struct stored_field {
 /* A name that the walk through a document looks for. */
 struct sought_name {
   struct bytes pointer; /* owned; a JSON pointer, or for SOUGHT_SPELLING the name's letters */
-  enum sought { SOUGHT_FLAT, SOUGHT_NESTED, SOUGHT_PARENT, SOUGHT_SPELLING } role;
+  enum sought { SOUGHT_FLAT, SOUGHT_NESTED, SOUGHT_PARENT, SOUGHT_SPELLING, SOUGHT_RISK } role;
   size_t column;
 };
 
@@ -47,6 +48,7 @@ struct csv_comparison {
   struct json_paths id;         /* owned; the path of the key, if the rows have ids */
   const struct json_paths *key; /* NULL: the file lacks a column for it, or its keys do not matter */
   struct near_keys keys;
+  struct overwrites overwrites;
   bool has_read_keys;
   uint64_t repeated_line;   /* of the first row that repeats a value in a column named ID; 0: none does */
   struct bytes repeated_id; /* owned; that value */

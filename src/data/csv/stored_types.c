@@ -17,6 +17,12 @@ static const struct stored_values *values_of(const struct csv *csv, size_t i) {
   return place->matched.kinds != 0 ? &place->matched : &place->all;
 }
 
+/* True if column i follows stored values that are all dates or times. */
+static bool has_stored_dates(const struct csv *csv, size_t i) {
+  const struct stored_values *values = values_of(csv, i);
+  return values->kinds == KIND_TEXT && !values->has_other_text;
+}
+
 static bool is_guessed(const struct csv *csv, const struct csv_column *column) {
   /* An export states its types by its quotes, until a spreadsheet saves it again. */
   if (csv->options.exported && csv->check->has_quoted_names) return false;
@@ -39,7 +45,6 @@ void csv_follow_stored(struct csv *csv, size_t i) {
   }
 
   column->stored_kinds = values->kinds;
-  column->has_stored_dates = values->kinds == KIND_TEXT && !values->has_other_text;
   /* A schema that lists text beside other types has said that a value may become text. */
   if (values->kinds != 0 && column->field.is_listed && (column->field.kinds & KIND_TEXT) != 0)
     column->stored_kinds |= KIND_TEXT;
@@ -56,7 +61,7 @@ bool csv_follow_stored_late(struct csv *csv, size_t i) {
   if (column->stored_kinds == 0 || column->filled == 0) return true;
 
   assert(guess <= CSV_BOOLEANS); /* only a schema or the option `times` makes other kinds */
-  const bool may_have_day_counts = column->has_stored_dates && column->could_be_values;
+  const bool may_have_day_counts = has_stored_dates(csv, i) && column->could_be_values;
   column->has_signs = column->could_be_values = false;
   /* Ids are never guessed, and each gets its type by itself. */
   return column->is_id || (column->stored_kinds == kinds[guess] && !may_have_day_counts);
@@ -109,7 +114,7 @@ void csv_check_stored_cell(struct csv *csv, size_t i) {
 
   bool fits;
   if (kinds == KIND_TEXT)
-    fits = !column->has_stored_dates || !can_have_kind(csv, i, KIND_NUMBER);
+    fits = !has_stored_dates(csv, i) || !can_have_kind(csv, i, KIND_NUMBER);
   else if ((kinds & KIND_TEXT) != 0)
     /* Beside both 7 and "7", a cell does not say which it is. */
     fits = !values_of(csv, i)->has_value_as_text || !can_have_kind(csv, i, kinds);
@@ -121,17 +126,11 @@ void csv_check_stored_cell(struct csv *csv, size_t i) {
 
 /* ---- Questions ---- */
 
-static void offer_column(const struct csv *csv, struct csv_question *question, const char *option, size_t i,
-                         const char *effect) {
-  csv_append_column_name(csv, i,
-                         &csv_offer(question, option, CSV_ADDS, (struct slice){0}, "%s", effect)->value);
-}
-
 static void ask_about_misfit(struct csv *csv, size_t i) {
   const struct csv_column *column = &csv->columns.all[i];
   struct csv_question *question = csv_ask_about(csv, i, column->misfit);
   struct bytes *sentence = &question->sentence;
-  if (column->has_stored_dates) {
+  if (has_stored_dates(csv, i)) {
     bytes_append_string(sentence, ", where stored documents have dates. If it is a spreadsheet's count of "
                                   "days, format the column as dates there, and save the file again");
   } else {
@@ -144,7 +143,7 @@ static void ask_about_misfit(struct csv *csv, size_t i) {
 
   if (column->null_word != NULL && slice_is(column->misfit.text, column->null_word))
     csv_offer(question, "null", CSV_SETS, column->misfit.text, "treat such cells as empty, in all columns");
-  offer_column(csv, question, "text", i, "import this column as text");
+  csv_offer_column(csv, question, "text", i, "import this column as text");
 }
 
 static void ask_about_spelling(struct csv *csv, size_t i, struct slice stored) {
@@ -166,7 +165,7 @@ static void ask_about_spelling(struct csv *csv, size_t i, struct slice stored) {
     bytes_append_string(value, "=");
     bytes_append_slice(value, fields[j]);
   }
-  offer_column(csv, question, "skip", i, "leave this column out");
+  csv_offer_column(csv, question, "skip", i, "leave this column out");
 }
 
 static void ask_about_guessed_id(struct csv *csv, size_t i) {
@@ -189,6 +188,7 @@ static void ask_about_guessed_id(struct csv *csv, size_t i) {
 }
 
 void csv_ask_about_stored(struct csv *csv) {
+  if (csv->options.comparison != NULL) overwrites_ask(&csv->options.comparison->overwrites, csv);
   for (size_t i = 0; i < csv->columns.n; i++) {
     const struct csv_column *column = &csv->columns.all[i];
     const struct stored_field *field = csv_stored_field(csv, i);

@@ -215,11 +215,15 @@ void csv_append_value(struct csv *csv, struct csv_column *column, const struct c
 
 /* ---- Cells without a value ---- */
 
+/* True if the cell says "no value" in a word, as an option or the file's other columns define it. */
+static bool says_null(const struct csv *csv, const struct csv_column *column, const struct csv_cell *cell) {
+  if (csv_is_null(csv, cell)) return true;
+  return csv->null_word != NULL && column->is_declared && !column->is_id && !cell->is_quoted &&
+         slice_is(cell->text, csv->null_word);
+}
+
 static bool has_value(const struct csv *csv, const struct csv_column *column, const struct csv_cell *cell) {
-  if (csv_is_null(csv, cell)) return false;
-  if (csv->null_word != NULL && column->is_declared && !column->is_id && !cell->is_quoted &&
-      slice_is(cell->text, csv->null_word))
-    return false;
+  if (says_null(csv, column, cell)) return false;
   if (!csv->options.exported || column->stays_text) return !csv_is_left_out(csv, column, cell->text);
   /* In an export, "" is an empty string, and a cell with nothing in it has no value. */
   return cell->text.n > 0 || (cell->is_quoted && column->kind == CSV_TEXT);
@@ -260,7 +264,10 @@ static bool is_empty_string(const struct csv *csv, const struct csv_column *colu
 static const char *value_of_empty_cell(const struct csv *csv, const struct csv_column *column,
                                        const struct csv_cell *cell, bool is_all_quoted) {
   const struct field_summary *field = &column->field;
-  if (csv->options.schema == NULL || csv->options.is_merge || column->is_id) return NULL;
+  if (column->is_id) return NULL;
+  if (csv->options.is_merge)
+    return csv->options.nulls == CSV_NULLS_STORE && says_null(csv, column, cell) ? "null" : NULL;
+  if (csv->options.schema == NULL) return NULL;
   if (cell->text.n == 0 && csv_is_checkbox(csv, column)) return "false";
   /* Outside tables, a row that is valid without the field is stored as it is without a schema. */
   if (!field->is_required && !csv_is_for_table(csv)) return NULL;
@@ -293,7 +300,7 @@ static void append_kept_id(struct csv *csv, size_t id_begin, struct bytes *out) 
 }
 
 /* Appends the field of column i, if it gets one, behind a comma unless it is the first of its object. Returns
- * true if its cell has a value. */
+ * true if its cell has a value, or clears one in a merge. */
 static bool append_field(struct csv *csv, size_t i, bool is_all_quoted, struct bytes *out) {
   static const struct csv_cell missing_cell = {0};
   struct csv_column *column = &csv->columns.all[i];
@@ -317,7 +324,7 @@ static bool append_field(struct csv *csv, size_t i, bool is_all_quoted, struct b
   else
     csv_append_value(csv, column, cell, out);
   if (column->is_id && csv->columns.kept_id.n > 0) append_kept_id(csv, value_begin, out);
-  return empty_value == NULL || cell->is_quoted;
+  return empty_value == NULL || cell->is_quoted || csv->options.is_merge;
 }
 
 /* Likewise for the fields within a branch of the tree. An object without any value is left out. */

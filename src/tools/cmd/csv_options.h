@@ -20,9 +20,8 @@
           .initial_help = "the columns that contain only numbers are read as numbers",                       \
           .max = 64 * 1024,                                                                                  \
           .is_list = true,                                                                                   \
-          .help = "Columns to read as numbers although they contain symbols, as in $9.50 or 12%, or "        \
-                  "occasional words, such as n/a. The symbols and words are dropped. Ids become "            \
-                  "numbers if all are integers.",                                                            \
+          .help = "Columns to read as numbers although they contain a symbol, as in $9.50 or 12%, which is " \
+                  "dropped. Ids become numbers if all are integers.",                                        \
       },                                                                                                     \
       {                                                                                                      \
           TEXT_OPTION("skip", "COLUMN,...", offsetof(type, csv.skip)),                                       \
@@ -114,6 +113,14 @@
           .min = 1,                                                                                          \
           .max = UINT32_MAX,                                                                                 \
           .help = "The number of the line with the column names. Lines above it are ignored.",               \
+      },                                                                                                     \
+      {                                                                                                      \
+          TEXT_OPTION("columns", "NAME,...", offsetof(type, csv.columns)),                                   \
+          .initial_help = "the names in the file's header",                                                  \
+          .max = 64 * 1024,                                                                                  \
+          .last_counts = true,                                                                               \
+          .help = "The names of the columns, for a file without a header. With --header, they replace the "  \
+                  "names in that line.",                                                                     \
       },                                                                                                     \
   {                                                                                                          \
     ENCODING_OPTION(offsetof(type, csv.encoding), "The file's")                                              \

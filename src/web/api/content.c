@@ -248,7 +248,7 @@ void request_append_curl_command(const struct exchange *x, const char *type, str
 static const char line_types[] =
     "application/ndjson, application/jsonl, application/x-jsonl, application/jsonlines, "
     "application/x-ldjson, application/x-jsonlines, text/x-ndjson, text/jsonl";
-static const char table_types[] = "application/csv, application/vnd.ms-excel, text/tab-separated-values, "
+static const char table_types[] = "application/csv, application/vnd.ms-excel, "
                                   "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet, "
                                   "application/vnd.oasis.opendocument.spreadsheet";
 

@@ -142,7 +142,7 @@ def test_spellings(follower: Any, field: Json, query: str, values: Json) -> None
 @pytest.mark.parametrize("field, cells, parameter", [
     (DATE, ["01/03/2026"], "dates"), (DATE, ["13/03/2026", "03/13/2026"], "dates"), (DATE, ["03.13.2026"], "dates"),
     (DATE, ["01.03.26"], "century"), (TIME, ["2026-03-01"], "timezone"), (NUMBER, ["1.250"], "decimal"),
-    (NUMBER, ["5 €", "6 $"], "numbers"), (NUMBER, ["12%"], "numbers"), (NUMBER, ["n/a"], "missing"),
+    (NUMBER, ["5 €", "(6 €)"], "numbers"), (NUMBER, ["12%"], "numbers"), (NUMBER, ["n/a"], "missing"),
     (TEXT, ["NULL"], "null"), (TEXT, ["'01067"], "exported"), (TEXT, [r"a\\b"], "escapes"),
     (TEXT, ["4.00638E+12"], "text"), (ANY, ["[1]", "a"], "text"), (ANY, ["[1]", "NULL"], "null"),
     (ANY, ["1.250"], "decimal"), (BYTES, [r"\x0"], "text"), (BYTES, ["X'00ff'"], "text"), (ANY, ["(1,x)"], "text"),

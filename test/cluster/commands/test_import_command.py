@@ -45,11 +45,11 @@ def test_a_table_and_its_correction(shared_trio, tmp_path):
     leader, followers = shared_trio.wait_formed()
     goods = tmp_path / "goods.csv"
     goods.write_bytes(TABLE.encode("utf-8-sig"))
-    refused = run(leader, goods)
-    assert refused.returncode == 1 and b"--id" in refused.stderr and b"--new-ids" in refused.stderr
     for expected in (counts(created=2), counts(unchanged=2)):
         done = run(followers[0], goods, "--id", "SKU")
         assert (done.returncode, done.stdout) == (0, expected), done
+    refused = run(leader, goods)
+    assert refused.returncode == 1 and b"--id" in refused.stderr and b"--new-ids" in refused.stderr
     assert leader.get("/v1/collections/goods").json() == DOCUMENTS
 
     goods.write_bytes(TABLE.replace("9,00", "1.000").encode("utf-8-sig") + b"A2;Zweites;1,00;01067\r\n")
@@ -248,7 +248,8 @@ def test_at_a_terminal(shared_trio, tmp_path):
     (tmp_path / "asked.csv").write_bytes(table.encode("utf-8-sig"))
     command = [BINARY, "import", "--node", leader.address, "asked.csv"]
     text, status = converse(command, ["1", "", "n"], tmp_path)
-    assert status == 1 and "nothing was stored" in text and "“1.234” is 1234" in text and "[SKU]" in text
+    assert status == 1 and "nothing was stored" in text and "[SKU]" in text
+    assert "“1.234” is one thousand two hundred thirty-four" in text
     assert "\x1b" not in text
     preview = text[text.index("Importing into the collection asked"):].splitlines()[1:4]
     assert all(len(line) <= 60 for line in preview) and "Größe" in preview[0] and "…" in preview[1], text

@@ -44,7 +44,7 @@ def test_each_advised_option_works_when_pasted(run, tmp_path, ending, text, resu
     file.write_text(text)
     errors = run("import", file, "--new-ids", "--collection", collection, status=1).stderr
     advised = re.findall(r"(?:^  |pass )(--[\w-]+(?:='[^']*'|=\S+)?)", errors, re.M)
-    assert [option for option in advised if option != "--header=LINE"] == list(results)
+    assert [option for option in advised if option not in ("--header=LINE", "--columns=NAME,...")] == list(results)
     assert rows_in(run, collection) == []
 
     for option, rows in results.items():

@@ -135,7 +135,7 @@ def test_times_of_a_renamed_column(table: Table, form: Form, name: str) -> None:
 
 def test_row_numbers_of_pandas(table: Table) -> None:
     text = ",id,v\n0,a,x\n"
-    assert "skip=#1" in table.declare(v=TEXT).load(text).replace("'", "")
+    assert "skip=column1" in table.declare(v=TEXT).load(text)
     table.load(text, skip="#1")
     assert table.documents() == [{"id": "a", "v": "x"}]
 

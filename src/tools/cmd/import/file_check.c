@@ -2,11 +2,14 @@
  * Nothing is stored before that. */
 #include "cmd/import/command.h"
 
+#include "client/reply.h"
 #include "csv/id_copy.h"
 #include "loader/stored_documents.h"
 #include "store/counters.h"
 
 #include <stdio.h>
+
+enum { ID_SAMPLE_DOCUMENTS = 100 }; /* a JSON file has no ids if none of its first documents has one */
 
 static void tell_about_file(const struct import *import, const char *text) {
   struct bytes name = {0};
@@ -85,6 +88,37 @@ static bool check_and_compare_csv(struct import *import) {
   return is_compared;
 }
 
+/* True if rows without ids would simply be added, though no option says so. */
+static bool may_add_without_ids(const struct import *import) {
+  const struct import_options *options = &import->options;
+  return options->csv.id == NULL && !options->new_ids && options->first_id == NULL &&
+         options->existing == IMPORT_FAIL && !options->prune && !import->target.is_serial;
+}
+
+/* False also if the collection cannot be read, since it may have documents then. */
+static bool is_collection_empty(struct import *import) {
+  const struct slice page = import_read_list(&import->target, slice_of("\"limit\":1"));
+  struct json_cursor documents = elements_of(page, "documents");
+  import->client.error[0] = '\0';
+  return json_type(page) != JSON_NULL && !json_next_element(&documents, &(struct slice){0});
+}
+
+static void append_question_about_ids(struct bytes *out) {
+  struct csv_question question = {0};
+  bytes_append_string(
+      &question.sentence,
+      "the file has no ids, and the collection already has documents. If those came from this "
+      "file, generated ids would add its rows again");
+  csv_offer(&question, "id", CSV_ASKS, slice_of("COLUMN"), "this column or field has the ids");
+  csv_offer(&question, "new-ids", CSV_SETS, slice_of("true"), "add all rows, with generated ids");
+  csv_question_append(&question, false, out);
+  csv_question_close(&question);
+}
+
+static bool has_rows_without_ids(const struct csv *csv) {
+  return csv->documents > 0 && csv_find_field(&csv->columns, slice_of("id")) == NULL;
+}
+
 /* Checks a CSV file. At a terminal it asks the file's questions, and checks again with the answers. Returns
  * false, and prints the questions, if any but optional ones stay open. */
 static bool check_csv(struct import *import) {
@@ -96,6 +130,11 @@ static bool check_csv(struct import *import) {
 
   struct bytes why = {0};
   csv_explain(csv, &why);
+  /* The next run would ask this, so the user gets all questions now. */
+  if (has_rows_without_ids(csv) && may_add_without_ids(import) && !is_collection_empty(import)) {
+    bytes_append_string(&why, "\n");
+    append_question_about_ids(&why);
+  }
   import_refuse_file(import, bytes_text(&why));
   bytes_close(&why);
   return false;
@@ -122,7 +161,8 @@ static bool has_csv_options(const struct csv_options *csv) {
          csv->decimal != CSV_DECIMAL_AUTO || csv->separator != CSV_SEPARATOR_AUTO || csv->missing != NULL ||
          csv->null != NULL || csv->short_rows != CSV_SHORT_REFUSE || csv->exported ||
          csv->quotes != CSV_QUOTES_AUTO || csv->escapes != CSV_ESCAPES_AUTO || csv->dates != CSV_DATES_AUTO ||
-         csv->century > 0 || csv->near_keys != CSV_NEAR_KEYS_REFUSE;
+         csv->century > 0 || csv->near_keys != CSV_NEAR_KEYS_REFUSE || csv->columns != NULL ||
+         csv->nulls != CSV_NULLS_ASK;
 }
 
 /* Refuses options for the other file format, since they would silently do nothing. */
@@ -144,9 +184,9 @@ static bool check_options_fit_form(const struct import *import) {
            import_refuse_file(import, "this file is CSV, but --documents applies only to JSON");
   return !has_csv_options(&import->options.csv) ||
          import_refuse_file(
-             import, "this file is JSON, but --text, --numbers, --missing, --null, --decimal, --separator, "
-                     "--quotes, --escapes, --dates, --century, --header, --last, --short, --near-keys and "
-                     "--exported apply only to CSV");
+             import, "this file is JSON, but --text, --numbers, --missing, --null, --nulls, --decimal, "
+                     "--separator, --quotes, --escapes, --dates, --century, --header, --columns, --last, "
+                     "--short, --near-keys and --exported apply only to CSV");
 }
 
 static bool has_field(struct slice object, const char *name) {
@@ -196,21 +236,13 @@ static bool check_nested_documents(struct import *import, struct slice first) {
   return !are_nested || generates_ids;
 }
 
-/* Refuses a backup, or a file whose documents are nested in one object. Sets *has_id if the file has a column
- * "id", or its first document has that field. Leaves the file rewound. */
-static bool check_first_document(struct import *import, bool *has_id) {
-  const struct csv_columns *columns = &import->source.csv.columns;
-  /* The column counts even if its first cell is empty. JSON has no columns. */
-  *has_id = false;
-  for (size_t i = 0; i < columns->n; i++)
-    if (slice_is(slice_of_bytes(&columns->all[i].member), "\"id\"")) *has_id = true;
-
+/* Refuses a backup, or a file whose documents are nested in one object. Leaves the file rewound. */
+static bool check_first_document(struct import *import) {
   struct import_document first;
   struct bytes ignored = {0}; /* an invalid document is reported later, when it is to be stored */
   bool is_importable = true;
   import_rewind(&import->source);
   if (import_next(&import->source, &first, &ignored) && first.object.n > 0) {
-    if (has_field(first.object, "id")) *has_id = true;
     if (has_field(first.object, "coracle_backup"))
       is_importable =
           import_refuse_file(import, "this file is a backup of a whole cluster: use 'coracle restore FILE'");
@@ -218,10 +250,24 @@ static bool check_first_document(struct import *import, bool *has_id) {
       is_importable = check_nested_documents(import, first.object);
   }
   import_rewind(&import->source);
-  import->field_names.n = 0;
-  if (!*has_id) import_list_field_names(&import->source, &import->field_names);
   bytes_close(&ignored);
   return is_importable;
+}
+
+/* True if the file has documents, but no column or field "id". Leaves the file rewound. */
+static bool has_documents_without_ids(struct import_source *source) {
+  if (source->form == IMPORT_CSV) return has_rows_without_ids(&source->csv);
+  struct import_document document;
+  struct bytes ignored = {0};
+  bool has_documents = false, has_id = false;
+  for (size_t n = 0; n < ID_SAMPLE_DOCUMENTS && !has_id && import_next(source, &document, &ignored); n++) {
+    if (document.object.n == 0) continue;
+    has_documents = true;
+    has_id = has_field(document.object, "id");
+  }
+  import_rewind(source);
+  bytes_close(&ignored);
+  return has_documents && !has_id;
 }
 
 /* Takes the collection from --collection, or else from the file's name. Refuses an invalid name, and a pipe
@@ -260,14 +306,11 @@ static bool find_target(struct import *import) {
 }
 
 /* Finds the collection, and the mistakes that concern the whole file. */
-static bool check_file_and_find_target(struct import *import, bool *has_id) {
+static bool check_file_and_find_target(struct import *import) {
   if (!check_options_fit_form(import)) return false;
   if (import->source.form == IMPORT_CSV)
-    return find_target(import) && check_csv(import) && check_first_document(import, has_id);
-  if (!check_first_document(import, has_id) || !find_target(import) || !convert_json(import)) return false;
-  /* Another field may have become the id, so that the user need not be asked. */
-  if (import->is_interactive && import->source.converts_json) return check_first_document(import, has_id);
-  return true;
+    return find_target(import) && check_csv(import) && check_first_document(import);
+  return check_first_document(import) && find_target(import) && convert_json(import);
 }
 
 /* New numbers lie above all ids of the file, so it is read twice. */
@@ -301,9 +344,9 @@ static void open_ids(struct import *import, const char *id) {
     id_copy_find_field(import->schema, slice_of(id), &import->ids.kept);
 }
 
-/* Decides which field has the ids, or that ids are generated, and opens import->ids. `has_id`: the file has a
- * field "id". Returns false if the user gives no answer, or the chosen column leaves a question open. */
-static bool choose_ids(struct import *import, bool has_id) {
+/* Decides which field has the ids, or that ids are generated, and opens import->ids. `has_no_ids`: the file
+ * lacks a field "id". Returns false if a question stays open. */
+static bool choose_ids(struct import *import, bool has_no_ids) {
   const struct import_options *options = &import->options;
   const char *id = options->csv.id;
   bool generates_ids = options->new_ids || options->first_id != NULL;
@@ -313,7 +356,7 @@ static bool choose_ids(struct import *import, bool has_id) {
         import, is_serial ? "the table has serial ids, so --first-id must be a number"
                           : "--first-id is a number, but the collection has no serial ids. Pass "
                             "the 26-character id that the earlier import printed");
-  const bool lacks_ids = !import->source.is_empty && id == NULL && !has_id && !generates_ids;
+  const bool lacks_ids = id == NULL && has_no_ids && !generates_ids;
   if (lacks_ids && options->existing != IMPORT_FAIL && options->by == NULL) {
     import_propose_key(import);
     import->reading.csv.by = options->by;
@@ -325,9 +368,26 @@ static bool choose_ids(struct import *import, bool has_id) {
     return choose_key(import);
   }
   if (is_serial && options->existing != IMPORT_MERGE && !options->prune) generates_ids = true;
+
+  /* Generated ids cannot double any row in an empty collection. */
+  const bool may_add = lacks_ids && may_add_without_ids(import);
+  const bool may_add_again = may_add && !is_collection_empty(import);
+  if (may_add && !import->is_interactive) generates_ids = true;
+  if (may_add_again && !import->is_interactive) {
+    struct bytes why = {0};
+    append_question_about_ids(&why);
+    import_refuse_file(import, bytes_text(&why));
+    bytes_close(&why);
+    return false;
+  }
+
   /* The user is asked only if neither the file nor an option decides. The answer NULL means generated ids. */
   if (import->is_interactive && lacks_ids && !generates_ids && !options->prune) {
     bool is_answered;
+    if (may_add_again)
+      fputs("The collection already has documents. If those came from this file, generated ids would add its "
+            "rows again.\n",
+            stderr);
     import->id = import_ask_id(&import->source, slice_of_bytes(&import->field_names), &is_answered);
     if (!is_answered) return false;
     import->reading.csv.id = id = import->id;
@@ -348,6 +408,8 @@ static bool choose_ids(struct import *import, bool has_id) {
 }
 
 bool import_check_file(struct import *import) {
-  bool has_id;
-  return check_file_and_find_target(import, &has_id) && choose_ids(import, has_id);
+  if (!check_file_and_find_target(import)) return false;
+  const bool has_no_ids = has_documents_without_ids(&import->source);
+  if (has_no_ids) import_list_field_names(&import->source, &import->field_names);
+  return choose_ids(import, has_no_ids);
 }

@@ -65,6 +65,12 @@ TEST(files_in_utf_16) {
       const char *encoding = is_big ? "utf-16be" : "utf-16le";
       assert_documents(slice_of_bytes(&file), &(struct csv_options){.encoding = has_mark ? NULL : encoding},
                        "{\"id\":\"1\",\"n\":\"\xC3\xA4\"}\n");
+      assert_documents(slice_of_bytes(&file), &(struct csv_options){.encoding = "UTF-16"},
+                       "{\"id\":\"1\",\"n\":\"\xC3\xA4\"}\n");
+      struct bytes swapped =
+          convert(slice_of_bytes(&file), &(struct csv_options){.encoding = is_big ? "utf-16le" : "utf-16be"});
+      assert_true(has_mark || strstr(bytes_text(&swapped), "line 1 is not valid utf-16") != NULL);
+      bytes_close(&swapped);
       bytes_close(&file);
     }
 }
@@ -131,18 +137,20 @@ TEST(options_decide) {
                    "{\"a\":1,\"b;c\":\"2;3\"}\n");
   assert_documents(slice_of("n\nMod\xE8le\n"), &(struct csv_options){.encoding = "windows-1252"},
                    "{\"n\":\"Mod\xC3\xA8le\"}\n");
+  assert_documents(slice_of("n\n\x8C\x63\xB1\xE8\n"), &(struct csv_options){.encoding = "euc-kr"},
+                   "{\"n\":\"똠김\"}\n");
   assert_documents(slice_of("2025;2026\n1;2\n"), &(struct csv_options){.header = 1},
                    "{\"2025\":1,\"2026\":2}\n");
   assert_documents(slice_of("a;;a\n1;2;3\n"), &(struct csv_options){.header = 1},
                    "{\"a\":1,\"column 2\":2,\"a 2\":3}\n");
   assert_documents(slice_of("a;b\n1;2\n3;4\nTotal;6\n"), &(struct csv_options){.last = 3},
                    "{\"a\":1,\"b\":2}\n{\"a\":3,\"b\":4}\n");
-  assert_documents(slice_of("a\n-$9.50\nn/a\n5-\n12 %\n\"EUR 1,200\"\n"),
-                   &(struct csv_options){.numbers = "a"},
+  assert_documents(slice_of("a\n-$9.50\nn/a\n5-\n12 $\n\"$ 1,200\"\n"),
+                   &(struct csv_options){.numbers = "a", .missing = "n/a"},
                    "{\"a\":-9.50}\n{}\n{\"a\":-5}\n{\"a\":12}\n{\"a\":1200}\n");
   assert_documents(
-      slice_of("a\n$-\n\" $ -   \"\n- €\n-\n$.50\n+3\n1e5\n5.\n#DIV/0!\n"),
-      &(struct csv_options){.numbers = "a"},
+      slice_of("a\n$-\n\" $ -   \"\n- $\n-\n$.50\n+3\n1e5\n5.\n#DIV/0!\n"),
+      &(struct csv_options){.numbers = "a", .missing = "-,#DIV/0!"},
       "{\"a\":0}\n{\"a\":0}\n{\"a\":0}\n{}\n{\"a\":0.50}\n{\"a\":3}\n{\"a\":1e5}\n{\"a\":5}\n{}\n");
   assert_documents(slice_of("land,a,b,c\nNA,NA,true,NA\nDE,1.5,-,NA\n"),
                    &(struct csv_options){.missing = "NA,-"},
@@ -162,6 +170,24 @@ TEST(options_decide) {
                    "{\"id\":\"x\",\"a\":[1, \"a\"],\"b\":true}\n{\"id\":\"y\",\"a\":\"[]\"}\n");
   assert_documents(slice_of("id;No\n1;2\n"), &(struct csv_options){.id = "No"},
                    "{\"id 2\":1,\"id\":\"2\"}\n");
+}
+
+TEST(columns_without_names) {
+  static const struct {
+    const char *file, *documents;
+    struct csv_options options;
+  } cases[] = {
+      {",name\r\r\nx,Ada\r\r\n", "{\"column1\":\"x\",\"name\":\"Ada\"}\n", {0}},
+      {"\"\",\"n\"\n\"7\",2\n", "{\"id\":\"7\",\"n\":2}\n", {.id = "column1"}},
+      {",column1\n1,2\n", "{\"column1 2\":1,\"column1\":2}\n", {0}},
+      {",n\n1,2\n", "{\"column 1\":1,\"n\":2}\n", {.header = 1}},
+      {"7,7\n8,9\n", "{\"id\":\"7\",\"2026\":7}\n{\"id\":\"8\",\"2026\":9}\n", {.columns = "id, 2026"}},
+      {"#1,,\nb,2,x\n", "{\"a\":\"#1\"}\n{\"a\":\"b\",\"b\":2,\"c\":\"x\"}\n", {.columns = "a,b,c"}},
+      {"sep=;\n\na;1,5\n", "{\"x, y\":\"a\",\"n\":1.5}\n", {.columns = "\"x, y\",n"}},
+      {"Bank\nA,B\nx,1\n", "{\"a\":\"x\",\"b\":1}\n", {.columns = "a,b", .header = 2}},
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    assert_documents(slice_of(cases[i].file), &cases[i].options, cases[i].documents);
 }
 
 TEST(a_repeated_header_is_skipped) {
@@ -245,11 +271,21 @@ TEST(messages) {
        "3: “1.5”",
        {0}},
       {"a;b\nx;5\ny;none\nz;6\n", "line 3 has “none” in the column “b”, which otherwise has numbers", {0}},
-      {",name,city\r\r\nx,Ada,London\r\r\ny,Bob,Paris\r\r\n", "line 1 has no name for column 1", {0}},
       {"name,city\r\r\nx,Ada,London\r\r\ny,Bob,Paris\r\r\n",
        "line 3 has 3 cells, but the header in line 1",
        {0}},
-      {",name\n\nx,Ada\ny,Bob\n", "line 1 has no name for column 1", {0}},
+      {"n\n1.200\n", "comma          “1.200” is one thousand two hundred\n", {0}},
+      {"n\n1.200\n", "point          “1.200” is one point two\n", {0}},
+      {"n\n-345.019\n", "is minus three hundred forty-five thousand nineteen\n", {0}},
+      {"n\n-345.019\n", "is minus three hundred forty-five point zero one nine\n", {0}},
+      {"n\n\"101,102,103\"\n", "is 101102103\n", {0}},
+      {"n\nUSD 12\n7\nEUR 13\n",
+       "line 4 has “EUR 13” in the column “n”, but line 2 has “USD 12”",
+       {.numbers = "n"}},
+      {"a,1,2\n", "line 1 has 3 cells, but --columns names 2", {.columns = "x,y"}},
+      {"a,1\n", "--columns must be one line of names", {.columns = "x,\xFF"}},
+      {"a,1\n", "--columns must be one line of names", {.columns = "x\ny"}},
+      {"n\n\x80\n", "line 2 is not valid latin1", {.encoding = "latin1"}},
       {"List\n\nname,city,\n,,\nAda,London,x\nBob,Paris,y\n", "line 3 has no name for column 3", {0}},
       {"name,,city\n# a note\nAda,x,London\nBob,y,Paris\n", "line 1 has no name for column 2", {0}},
       {"#name,,city\nAda,x,London\nBob,y,Paris\n", "line 1 has no name for column 2", {0}},
@@ -306,9 +342,9 @@ TEST(all_questions_come_together) {
       {"No;Kg\n7;1.234\n", "2: decimal=comma decimal=point text+Kg; ", {0}},
       {"a;b\nx;5\ny;--last=2\nz;6\n", "3: text+b; ", {.text = "a"}},
       {"b\n5\n6x\n", "3: text+b; ", {.numbers = "b"}},
-      {"a;b;a\n1;2;3\n", "1: header=1 header?LINE; ", {0}},
-      {"a;;c\n1;2;3\n", "1: header=1 header?LINE; ", {0}},
-      {"7;Oar\n8;Sail\n", "1: header=1 header?LINE; ", {0}},
+      {"a;b;a\n1;2;3\n", "1: header=1 header?LINE columns?NAME,...; ", {0}},
+      {"a;;c\n1;2;3\n", "1: header=1 header?LINE columns?NAME,...; ", {0}},
+      {"7;Oar\n8;Sail\n", "1: header=1 header?LINE columns?NAME,...; ", {0}},
       {"a;b\nx;2\ny;3\nSource: z\n", "4: last=3 short=allow; ", {0}},
       {"a,b,c\n1,2\n3,4,5\n", "2: short=allow; ", {0}},
       {"a,b,c\n1,2\n3,4,5\n", "", {.short_rows = CSV_SHORT_ALLOW}},
@@ -334,12 +370,19 @@ TEST(all_questions_come_together) {
       {"ean\n04006381333931\n4E+12\n", "3: text+ean; ", {0}},
       {"card\n4.00638133393101E+018\n", "2: numbers+card text+card; ", {0}},
       /* Words among numbers. */
-      {"A,B,C\n1.5,2.5,N/A\n1.6,2.6,N/A\nN/A,N/A,0.58\n", "4: missing+N/A text+A,B,C numbers+A,B,C; ", {0}},
-      {"A\n1\n2\n3\nn/a\n-\n", "5: missing+n/a,- text+A numbers+A; ", {0}},
+      {"A,B,C\n1.5,2.5,N/A\n1.6,2.6,N/A\nN/A,N/A,0.58\n", "4: missing+N/A text+A,B,C; ", {0}},
+      {"A\n1\n2\n3\nn/a\n-\n", "5: missing+n/a,- text+A; ", {0}},
+      {"A\n1\n2\n3\nn/a\n$4\n", "5: missing+n/a text+A; 6: text+A numbers+A; ", {0}},
+      {"A\n1\n2\n3\n€4\n$4\n", "6: text+A; ", {0}},
+      {"A,B\n1,yes\nn/a,no\n", "3: missing+n/a text+A; 2: missing+yes,no text+B; ", {.numbers = "A,B"}},
+      {"A\na\nb\nc\nd\ne\n", "2: missing?WORD,... text+A; ", {.numbers = "A"}},
+      {"A\n$1\n2%\n", "3: text+A; ", {.numbers = "A"}},
+      /* Names that are given twice. */
+      {"Day,Amount,Text\nx,1,y\n", "1: header=1; ", {.columns = "amount,day,note"}},
       {"A;b, c\nx;1\ny;2\nz;$3\n", "4: text+#2 numbers+#2; ", {0}},
       {"n;n;Kg;Left;EAN\n\"a\" b;x;1.234;1;4E+12\nc;x;1.000;?;1\nTotal;;2.234;3;\n",
-       "1: header=1 header?LINE; 2: quotes=none; 2: decimal=comma decimal=point text+Kg; "
-       "3: missing+? text+Left numbers+Left; 2: numbers+EAN text+EAN; 4: last=3 last=4; ",
+       "1: header=1 header?LINE columns?NAME,...; 2: quotes=none; 2: decimal=comma decimal=point text+Kg; "
+       "3: missing+? text+Left; 2: numbers+EAN text+EAN; 4: last=3 last=4; ",
        {0}},
       {"n\n\xE8;1.234\n", "2: encoding?NAME; ", {0}},
       /* Two separators that both fit. */
@@ -350,12 +393,12 @@ TEST(all_questions_come_together) {
       {"name\nOar, long\n", "", {.is_named_tsv = true}},
       {"name, full\tn\nOar, long\t1\n", "", {.is_named_tsv = true}},
       /* A first row that looks like data. */
-      {"Ada,ada@example.org\nBo,\nCy,cy@example.org\n", "1: header=1 header?LINE; ", {0}},
-      {"Ada,2026-01-02\nBo,2026-01-03\n", "1: header=1 header?LINE; ", {0}},
-      {"A1,Oar\nA20,Rope\n", "1: header=1 header?LINE; ", {0}},
-      {"Ada,01067\nBo,80331\n", "1: header=1 header?LINE; ", {0}},
-      {"Ada,TRUE\nBo,FALSE\n", "1: header=1 header?LINE; ", {0}},
-      {"Ada,ada@example.org\n", "1: header=1 header?LINE; ", {0}},
+      {"Ada,ada@example.org\nBo,\nCy,cy@example.org\n", "1: header=1 header?LINE columns?NAME,...; ", {0}},
+      {"Ada,2026-01-02\nBo,2026-01-03\n", "1: header=1 header?LINE columns?NAME,...; ", {0}},
+      {"A1,Oar\nA20,Rope\n", "1: header=1 header?LINE columns?NAME,...; ", {0}},
+      {"Ada,01067\nBo,80331\n", "1: header=1 header?LINE columns?NAME,...; ", {0}},
+      {"Ada,TRUE\nBo,FALSE\n", "1: header=1 header?LINE columns?NAME,...; ", {0}},
+      {"Ada,ada@example.org\n", "1: header=1 header?LINE columns?NAME,...; ", {0}},
       {"name,2026-01-02,Q1,address2\nAda,5,6,Flat 2\n", "", {0}},
       {"word\nbird\nword\n", "3: header=1; ", {0}},
       /* An export's apostrophes. */

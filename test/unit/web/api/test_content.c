@@ -8,7 +8,7 @@
 #include "coracle/version.h"
 #include "unit.h"
 
-#define POSTED "application/json, application/x-ndjson, text/csv"
+#define POSTED "application/json, application/x-ndjson, text/csv, text/tab-separated-values"
 #define PATCHES "application/merge-patch+json, application/json-patch+json, application/json"
 #define FORM "Content-Type: application/x-www-form-urlencoded\r\n"
 
