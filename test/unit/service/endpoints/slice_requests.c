@@ -346,6 +346,7 @@ static const struct slice_request imports[] = {
     {409, "POST", "/v1/collections?existing=fail", NDJSON, BACKUP("{" LARGE ",\"id\":\"r\"}")},
     {204, "DELETE", ITEMS, NULL, NULL},
     {204, "DELETE", "/v1/collections/others", NULL, NULL},
+    {204, "DELETE", "/v1/collections/feed", NULL, NULL},
     {200, "POST", "/v1/collections?existing=fail", NDJSON, BACKUP("{" LARGE ",\"id\":\"r\"}")},
     {0},
 };
