@@ -87,5 +87,5 @@ static bool validate_prune(struct exchange *x) {
 
 bool import_validate_request(struct exchange *x) {
   if (parameter_equals(x, "prune", "true") && !validate_prune(x)) return false;
-  return !content_type_is_one_of(x->request, API_CSV_TYPE) || csv_import_validate_request(x);
+  return !content_type_is_one_of(x->request, API_CSV_TYPES) || csv_import_validate_request(x);
 }

@@ -132,6 +132,14 @@ static const struct option OPTIONS[] = {
             "reject it, or allow it as a new document. With allow, an import need not read all stored keys.",
     },
     {
+        CHOICE_OPTION("nulls", offsetof(struct import_options, csv.nulls)),
+        .last_counts = true,
+        .choices = CSV_NULLS,
+        .initial = "ask",
+        .help = "What a merge of CSV does with NULL, or with the word of --null: store null, which clears "
+                "the stored value, or ignore the cell. With ask, it asks if such a cell meets a value.",
+    },
+    {
         FLAG_OPTION("keep-timestamps", offsetof(struct import_options, keep_timestamps)),
         .has_no_variable = true,
         .help =

@@ -130,6 +130,7 @@ static void append_command_for_refused(const struct import *import, struct bytes
    * complete rows, and uses ordinary quotes. */
   options.csv = (struct csv_options){.missing = reading->missing,
                                      .null = reading->null,
+                                     .nulls = reading->nulls,
                                      .near_keys = reading->near_keys,
                                      .exported = reading->exported,
                                      .escapes = import->source.csv.options.escapes,
@@ -139,7 +140,7 @@ static void append_command_for_refused(const struct import *import, struct bytes
                                      .century = reading->century};
   if (reading->null == NULL) options.csv.null = import->source.csv.null_word;
   /* A header that needed confirming needs it again, and is now in line 1. */
-  options.csv.header = reading->header > 0 ? 1 : 0;
+  options.csv.header = reading->header > 0 || reading->columns != NULL ? 1 : 0;
   if (reading->quotes != CSV_QUOTES_AUTO || import->source.csv.reader.ignores_quotes)
     options.csv.quotes = CSV_QUOTES_DOUBLE;
   /* Each column keeps its role and type. Text that could pass for numbers or booleans is listed as text. */
