@@ -36,6 +36,21 @@ void notes_end(struct notes_record *record, enum notes_purpose purpose) {
     record->notes->n = record->offset;
 }
 
+void notes_join_equal_records(struct bytes *notes, size_t records_n) {
+  enum { POSITION_BYTES = 2 };
+  if (notes->n == 0) return;
+  struct reader first = reader_of(notes->data + POSITION_BYTES, notes->n - POSITION_BYTES);
+  const size_t record_bytes = RECORD_FIXED_BYTES + get_u16(&first);
+  if (notes->n != records_n * record_bytes) return;
+
+  /* The comparison includes each record's length, so the next one begins where it is expected. */
+  const uint8_t *fields = notes->data + POSITION_BYTES;
+  for (size_t i = 1; i < records_n; i++)
+    if (memcmp(fields, fields + i * record_bytes, record_bytes - POSITION_BYTES) != 0) return;
+  write_uint(notes->data, NOTES_ALL_OPERATIONS, POSITION_BYTES);
+  notes->n = record_bytes;
+}
+
 /* Returns the offset of a new field. The caller appends its pointer, and then calls end_pointer(). */
 static size_t begin_field(struct bytes *notes, uint8_t kind) {
   put_u8(notes, kind);

@@ -3,7 +3,7 @@
  * sum looks like any other number. The store ignores the notes.
  *
  * Notes come from a patch alone, and hold none of the values that it stores. They have one record for each
- * patch, in the order of the operations. Integers are little-endian.
+ * patch, in the order of the operations, or one for all. Integers are little-endian.
  *
  *   0       2      the position of the operation, or NOTES_ALL_OPERATIONS
  *   2       2      n = bytes of the fields
@@ -19,6 +19,9 @@
 
 #include "base/bytes.h"
 
+enum {
+  PROTOCOL_BULK_NOTES = 18
+}; /* bulk patches and merging imports have notes, and undos name their reach */
 enum { NOTES_ALL_OPERATIONS = UINT16_MAX, NOTES_BYTES_MAX = 512 * 1024 };
 
 /* Makes one record:
@@ -44,6 +47,8 @@ struct notes_record notes_begin(struct bytes *notes, size_t position);
  * be a valid patch. The work is linear in its size. */
 void notes_add_patch(struct notes_record *, struct slice patch, size_t *budget);
 void notes_end(struct notes_record *, enum notes_purpose);
+/* If the notes are exactly so many records with the same fields, leaves one record for all operations. */
+void notes_join_equal_records(struct bytes *notes, size_t records_n);
 
 /* Returns the fields of an operation; `at` is NULL if it has no record. It takes earlier records off the
  * front of *notes, so ask for the positions in order. This function and the next accept any bytes. */

@@ -73,9 +73,9 @@ struct entry_end {
 struct bulk_writer {
   enum json_patch_kind patch_kind; /* set by the caller, as is `is_plain`; see struct patch_input */
   bool is_plain;
-  struct slice notes; /* set by the caller, if all writes have one patch (store/notes.h); not owned */
-  bool logs_deleted_documents;         /* set by the caller, if a replay of the request is to show them */
-  bool has_one_patch;                  /* set by the caller, if all writes have the same */
+  struct slice notes;          /* set by the caller, with `has_one_patch` (store/notes.h); not owned */
+  bool logs_deleted_documents; /* set by the caller, if a replay of the request is to show them */
+  bool has_one_patch;          /* set by the caller, if all writes have the same */
   const struct new_fields *new_fields; /* set by a filling; not owned */
   bool only_tries;    /* set by the caller: a write that passes its schema is dropped, and joins no batch */
   bool spans_entries; /* set by the caller */

@@ -189,7 +189,17 @@ static uint64_t hash_name(struct slice collection, struct slice id) {
 
 static void note_undo(void *argument, uint64_t revision, struct entry_writes writes) {
   struct past_undos *undos = argument;
-  if (!origin_is_undo(writes.command.origin.kind)) return;
+  const struct command_origin origin = writes.command.origin;
+  if (!origin_is_undo(origin.kind)) return;
+
+  /* The declarations of an undo do not name what it takes back. */
+  if (command_writes_documents(&writes.command)) {
+    if (undos->entries.n == 0 || undos->entries.at[undos->entries.n - 1].change != origin.change)
+      *ARRAY_PUSH(undos->entries) =
+          (struct past_undo_entries){.since = revision - 1, .change = origin.change, .undone = origin.undone};
+    undos->entries.at[undos->entries.n - 1].until = revision;
+  }
+
   for (struct command write; entry_writes_next(&writes, &write);)
     *ARRAY_APPEND(undos->writes, undos->n, undos->capacity) =
         (struct past_undo_write){hash_name(write.collection, write.id), revision};
@@ -205,6 +215,11 @@ void past_find_undos(struct past *past, uint64_t since, struct past_undos *undos
   *undos = (struct past_undos){0};
   visit_entries(past, since, past->newest, note_undo, undos);
   if (undos->n > 0) qsort(undos->writes, undos->n, sizeof *undos->writes, compare_undo_writes);
+}
+
+void past_undos_close(struct past_undos *undos) {
+  free(undos->writes);
+  ARRAY_CLOSE(undos->entries);
 }
 
 uint64_t past_last_undo(const struct past_undos *undos, struct slice collection, struct slice id) {

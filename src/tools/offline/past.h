@@ -212,15 +212,24 @@ static inline bool past_is_atomic(enum origin_kind kind) {
   return kind == ORIGIN_TRANSACTION || kind == ORIGIN_UNDO_TRANSACTION;
 }
 
+/* Entries of one undo, between which no other undo has written. */
+struct past_undo_entries {
+  uint64_t since, until; /* the revision before the first, and that of the last */
+  uint64_t change;
+  struct undone_writes undone;
+};
+
 /* The writes that undos have made. */
 struct past_undos {
   struct past_undo_write {
     uint64_t hash, revision; /* the hash is of the document's name */
-  } * writes;                /* in that order; the caller frees the array */
+  } * writes;                /* in that order; owned */
   size_t n, capacity;
+  ARRAY_OF(struct past_undo_entries) entries; /* in the order of revisions */
 };
 /* Finds those after `since`. */
 void past_find_undos(struct past *, uint64_t since, struct past_undos *);
+void past_undos_close(struct past_undos *);
 /* Returns a revision after which no undo writes the document. */
 uint64_t past_last_undo(const struct past_undos *, struct slice collection, struct slice id);
 

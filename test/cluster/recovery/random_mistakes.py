@@ -19,7 +19,7 @@ class Mistake:
     request: tuple = None  # otherwise: the method, the path below /v1/, the body's text, and the headers
     writes: dict = field(default_factory=dict)  # by a pattern of paths: the fields that it may change, or WHOLE
     is_atomic: bool = False  # its writes are taken back together, or not at all
-    may_run_twice: bool = False  # it only patches, and its second run keeps nothing from the undo of the first
+    may_run_twice: bool = False  # it only patches
     prints_undo: bool = True  # otherwise the history names its number
 
 

@@ -161,14 +161,14 @@ def test_a_table_keeps_the_timestamps_of_a_busy_document(node, fake_node):
     Racer(fake, node, lambda _: False)
     done = command(node, "undo", mistake, "--keep-timestamps", "--yes", "--output=json",
                    "--data-dir", node.data_dir, "--node", fake.address)
-    assert json.loads(done.stdout)["written_again"] == []
+    assert json.loads(done.stdout)["later_writes"] == []
     assert db.get("items/a") == versions[-1] | {"n": 1}
 
 
 @pytest.mark.parametrize("output", ["json", "text"])
-def test_every_count_lists_its_documents_that_were_written_again(node, fake_node, output):
-    """Method: before the undo's first write, a proxy writes two documents. The undo cannot patch the one that expires,
-    so it counts again. By then `early` is reverted."""
+def test_every_count_keeps_its_repeated_fields(node, fake_node, output):
+    """Method: before the undo's first write, a proxy repeats the mistake in two documents. The undo cannot patch the
+    one that expires. It patches the other, and learns from its next count that it must put the value back."""
     db, fake, names = Database(node), fake_node("p"), ["busy", "early", "expiring"]
     for name in names:
         to = write(node, "PUT", f"items/{name}" + "?expires_in=9999" * (name == "expiring"), {"n": 1})
@@ -185,12 +185,12 @@ def test_every_count_lists_its_documents_that_were_written_again(node, fake_node
 
     Racer(fake, node, lambda _: False)
     shown = command(node, "undo", "--to", to, "--until", until, "--declarations", "--include-expiring", "--yes",
-                    f"--output={output}", "--data-dir", node.data_dir, "--node", fake.address).stdout
-    assert db.get("items") == [{"id": name, "n": 1, "views": 1} for name in names]
+                    f"--output={output}", "--data-dir", node.data_dir, "--node", fake.address, status=CONFLICT).stdout
+    assert db.get("items") == [{"id": name, "n": 2, "views": 1} for name in names]
     if output == "json":
-        assert sorted(document["id"] for document in json.loads(shown)["written_again"]) == names
+        assert sorted(document["id"] for document in json.loads(shown)["later_writes"]) == names
     else:
-        assert re.findall(r"items/(\w+): it was written again", shown.partition("Written: ")[2]) == names
+        assert re.findall(r"items/(\w+): the field n was set to the same", shown.partition("Written: ")[2]) == names
 
 
 def test_counters_that_never_rest(node):

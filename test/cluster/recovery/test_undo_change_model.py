@@ -211,7 +211,7 @@ class Story:
 
     def undo(self, options, status):
         words = ["--node", self.node.address, "--data-dir", self.node.data_dir, "--yes", "--diff", "--output=json"]
-        return json.loads(run(self.node.folder, "undo", *words, *options, status=status).stdout)
+        return json.loads(run(self.node.folder, "undo", *words, "--subtract=balance", *options, status=status).stdout)
 
     def check(self):
         self.prepare()
@@ -239,7 +239,7 @@ class Story:
         now, busy = self.read(), f"{self.accounts}/o"
         assert [p for p in {*now, *expected} if now.get(p) != expected.get(p) and not p.startswith(busy)] == []
         assert sum(document.get("balance", 0) for document in now.values()) == 2 * ACCOUNTS * BALANCE
-        assert named("changes") == wrong - left and not named("written_again")
+        assert named("changes") == wrong - left
         assert named("later_writes") == overtaken and named("kept_transactions") == left - overtaken
         assert not (report["failures"] or report["splits_transactions"] or report["may_miss_writes"])
         assert self.undo(options, 4 if left else 0)["changes"] == []

@@ -179,7 +179,7 @@ def test_a_write_during_the_undo_gets_no_default_for_its_value(node: Node, fake_
     report = json.loads(people.take_back(until, "--node", fake.address, "--output=json", "--diff"))
     assert not names and people.state() == people.before
     assert report["plan"]["revert"] == report["result"]["written"] == len(report["changes"]) == 3
-    assert report["written_again"] == []
+    assert report["later_writes"] == []
 
 
 @pytest.mark.long

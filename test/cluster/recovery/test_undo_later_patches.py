@@ -1,5 +1,5 @@
-"""Goal: an undo keeps a field that a later patch has set to the mistaken value, and takes a mistake out of a sum that
-later writes have only incremented.
+"""Goal: an undo keeps a field that a later write may have set to the mistaken value. With --subtract, it takes a
+mistake out of a sum that later writes have only incremented.
 
 Method: one real node. CORACLE_SUM_SEEDS chooses the seeds of the last test, such as 1..50."""
 
@@ -18,12 +18,14 @@ from node import Node
 from process import run
 from recovery.test_offline import inspect, inspect_log
 from recovery.test_undo import ask_at_terminal, words
-from related import Database, command
+from related import Database, command, documents_of
 from shop import declare_table
+from terminal import Terminal
 
 FIRST, LAST = map(int, os.environ.get("CORACLE_SUM_SEEDS", "1..2").split(".."))
 ALL = "items?id:exists=true&limit=all"
 PAID = {"status": "paid"}
+SUBTRACT = "--subtract=n"
 
 
 @pytest.fixture
@@ -52,7 +54,7 @@ def undo(node: Node, *arguments: object, status: int | None = 0) -> dict[str, di
     """Returns the lists that are not empty. Each has the reasons by id."""
     done = run(node.folder, *words(node, "--yes", "--diff", "--output=json", *arguments), status=status)
     report = json.loads(done.stdout)
-    names = ("later_writes", "written_again", "kept_transactions", "failures")
+    names = ("later_writes", "kept_transactions", "failures")
     return {name: {note["id"]: note["reason"] for note in report[name]} for name in names if report[name]}
 
 
@@ -73,9 +75,9 @@ def last_number(node: Node) -> int:
 
 
 def test_each_kind_of_patch_keeps_its_field(node: Node) -> None:
-    kept = ["merge", "add", "replace", "copy", "transaction", "ordered", "upsert", "claim", "escaped"]
+    kept = ["merge", "add", "replace", "copy", "transaction", "ordered", "upsert", "claim", "escaped", "put", "bulk"]
     Database(node).load("items", [{"id": name, "name": name, "status": "sent", "was": "paid"}
-                                  for name in [*kept, "note", "test", "put", "bulk", "untouched"]])
+                                  for name in [*kept, "note", "test", "untouched"]])
     write(node, "PUT", "items/indexes/name?unique=true")
     mistake = write(node, "PATCH", ALL, PAID)
 
@@ -95,23 +97,21 @@ def test_each_kind_of_patch_keeps_its_field(node: Node) -> None:
     write(node, "PUT", "items/put", {"name": "put"} | PAID)
     write(node, "PATCH", "items?name:eq=bulk&limit=all", PAID)
 
-    lists = {"later_writes": sorted(kept), "written_again": ["bulk", "put"]}
-    assert listed(node, mistake, status=CONFLICT) == lists
+    assert listed(node, mistake, status=CONFLICT) == {"later_writes": sorted(kept)}
     assert sorted(name for name, status in values(node, "status").items() if status == "paid") == sorted(kept)
     assert "--revert-repeated" in undo(node, mistake, status=CONFLICT)["later_writes"]["merge"]
 
-    assert listed(node, mistake, "--revert-repeated") == {"written_again": sorted(kept)}
+    assert listed(node, mistake, "--revert-repeated") == {}
     assert listed(node, mistake) == {} and set(values(node, "status").values()) == {"sent"}
 
 
 @pytest.mark.parametrize("is_table", [False, True])
-def test_a_put_that_changes_nothing_keeps_its_fields(node: Node, is_table: bool) -> None:
-    """Goal: a PUT that changes another field or the time to live has only carried the mistake along."""
-    kept, reverted = ["put", "transaction"], ["import", "note", "renewed"]
+def test_a_replacement_keeps_all_fields(node: Node, is_table: bool) -> None:
+    kept = ["import", "note", "put", "renewed", "transaction"]
     if is_table:
         stamp = {"type": "string", "format": "date-time", "x-timestamp": "updated"}
         declare_table(node, "items", {"status": {"type": "string"}, "note": {"type": "string"}, "seen": stamp})
-    Database(node).load("items", [{"id": name, "status": "sent", "note": ""} for name in kept + reverted])
+    Database(node).load("items", [{"id": name, "status": "sent", "note": ""} for name in kept])
     mistake, same = write(node, "PATCH", ALL, PAID), {"note": ""} | PAID
 
     write(node, "PUT", "items/put", same)
@@ -121,13 +121,43 @@ def test_a_put_that_changes_nothing_keeps_its_fields(node: Node, is_table: bool)
     line = json.dumps({"id": "import"} | same)
     assert node.request("POST", "/v1/collections/items?existing=replace", line, {"Content-Type": NDJSON}).status == 200
 
-    assert listed(node, mistake, status=CONFLICT) == {"later_writes": kept, "written_again": reverted}
-    assert values(node, "status") == dict.fromkeys(kept, "paid") | dict.fromkeys(reverted, "sent")
+    assert listed(node, mistake, status=CONFLICT) == {"later_writes": kept}
+    assert values(node, "status") == dict.fromkeys(kept, "paid")
     assert "status was set to the same value" in undo(node, mistake, status=CONFLICT)["later_writes"]["put"]
 
-    assert listed(node, mistake, "--revert-repeated") == {"written_again": kept}
+    assert listed(node, mistake, "--revert-repeated") == {}
     assert listed(node, mistake) == {} and set(values(node, "status").values()) == {"sent"}
     assert values(node, "note")["note"] == "called"
+
+
+def test_a_replacement_keeps_its_time_to_live(node: Node) -> None:
+    for name in ("put", "patch"):
+        to = write(node, "PUT", f"items/{name}?expires_in=9999", {"n": 1})
+    for name in ("put", "patch"):
+        until = write(node, "PUT", f"items/{name}", {"n": 1})
+    write(node, "PUT", "items/put", {"n": 2})
+    write(node, "PATCH", "items/patch", {"n": 2})
+
+    def expiring() -> list[str]:
+        return [row["document"]["id"] for row in Database(node).get("items?with=expires_in") if row["expires_in"]]
+
+    period = ["items", "--to", to, "--until", until]
+    assert listed(node, *period, status=CONFLICT) == {"later_writes": ["put"]} and expiring() == ["patch"]
+    assert listed(node, *period, "--revert-repeated") == {} and expiring() == ["patch", "put"]
+
+
+@pytest.mark.parametrize("answer, status, value", [(b"y\n", 0, "sent"), (b"\n", CONFLICT, "paid")])
+def test_a_terminal_asks_about_repeated_fields(node: Node, answer: bytes, status: int, value: str) -> None:
+    Database(node).load("items", [{"id": name, "status": "sent"} for name in "ab"])
+    mistake = write(node, "PATCH", ALL, PAID)
+    write(node, "PUT", "items/a", PAID)
+
+    terminal = Terminal(node.folder, *words(node, mistake))
+    terminal.wait("Revert those fields too?")
+    os.write(terminal.fd, answer)
+    terminal.wait("Continue?")
+    assert terminal.end(b"y\n")[0] == status and values(node, "status") == {"a": value, "b": "sent"}, terminal.text
+    assert (f"coracle undo {mistake} --revert-repeated" in terminal.text) == (status == CONFLICT)
 
 
 def test_only_the_named_fields_stay(node: Node) -> None:
@@ -142,23 +172,70 @@ def test_only_the_named_fields_stay(node: Node) -> None:
     assert Database(node).get("items/a") == wrong | {"size": {"w": 2, "h": 1}, "a": {"b": 1}}
 
 
-def test_a_bulk_mistake_that_ran_twice_goes(node: Node) -> None:
-    Database(node).load("items", [{"id": "a", "status": "sent", "n": 1}])
-    patch = [{"op": "add", "path": "/status", "value": "paid"}, *plus(10)]
-    first, second = write(node, "PATCH", ALL, patch), write(node, "PATCH", ALL, patch)
-    assert listed(node, first) == {"written_again": ["a"]}
-    assert Database(node).get("items/a") == {"id": "a", "status": "sent", "n": 11}
-    for number in (second, first, second):
-        undo(node, number)
-        assert Database(node).get("items/a") == {"id": "a", "status": "sent", "n": 1}
+def test_a_mistake_that_ran_twice_stays_at_first(node: Node) -> None:
+    Database(node).load("items", [{"id": "a", "status": "sent"}])
+    first, second = write(node, "PATCH", ALL, PAID), write(node, "PATCH", ALL, PAID)
+    assert listed(node, second) == {} and listed(node, first, status=CONFLICT) == {"later_writes": ["a"]}
+    assert listed(node, first, "--revert-repeated") == {} and values(node, "status") == {"a": "sent"}
 
 
-def test_a_bulk_command_keeps_no_field(node: Node) -> None:
+@pytest.mark.parametrize("is_import", [False, True])
+def test_two_mistakes_go_if_the_newer_is_undone_first(node: Node, is_import: bool) -> None:
+    """Goal: also in a document in which the newer one has only repeated the older, so that its undo writes nothing
+    there. That does not hold if the user has left documents out, or has taken that undo back."""
+    Database(node).load("items", [{"id": name, "status": "sent"} for name in "abc"])
+    first = write(node, "PATCH", "items/a", PAID)
+    if is_import:
+        Database(node).load("items?existing=replace", [{"id": name} | PAID for name in "abc"])
+    second = last_number(node) if is_import else write(node, "PATCH", ALL, PAID)
+
+    undo(node, second, "--where=id:eq=b")
+    assert listed(node, first, status=CONFLICT) == {"later_writes": ["a"]}
+    undo(node, second)
+    undo(node, last_number(node))
+    assert listed(node, first, status=CONFLICT) == {"later_writes": ["a"]}
+
+    assert listed(node, second) == {} and listed(node, first) == {}
+    assert values(node, "status") == dict.fromkeys("abc", "sent")
+
+
+@pytest.mark.parametrize("is_batch", [False, True])
+def test_a_bulk_command_keeps_only_its_fields(node: Node, is_batch: bool) -> None:
     """Goal: also if it sends its patches in transactions."""
-    write(node, "PUT", "items/a", {"status": "sent"})
-    mistake = write(node, "PATCH", ALL, PAID)
-    command(node, "patch", "items", "--where=id:exists=true", json.dumps(PAID), "--yes")
-    assert listed(node, mistake) == {"written_again": ["a"]} and values(node, "status") == {"a": "sent"}
+    write(node, "PUT", "items/a", {"status": "sent", "n": 1})
+    mistake = write(node, "PATCH", ALL, PAID | {"n": 2})
+    if is_batch:
+        job = Database(node, {"Prefer": "change=job, change-kind=batch"})
+        assert job.transact(("patch", "items/a", PAID)).status == 200
+    else:
+        command(node, "patch", "items", "--where=id:exists=true", json.dumps(PAID), "--yes")
+    assert listed(node, mistake, status=CONFLICT) == {"later_writes": ["a"]}
+    assert Database(node).get("items/a") == {"id": "a", "status": "paid", "n": 1}
+
+
+@pytest.mark.parametrize("method, path, body, last_line", [
+    ("PATCH", ALL, PAID, "Reverted items/1, items/2, items/3 and 2 more"),
+    ("DELETE", "lists/a", None, "Reverted items/1, items/2, items/3 and 2 more"),
+    ("DELETE", "tags", None, "Restored tags/1"),
+    ("DELETE", "items/1", None, "Restored items/1, tags/1"),
+    ("PUT", "tags/2", {}, "Deleted tags/2"),
+])
+def test_one_number_is_enough_beside_patches_of_other_fields(node: Node, method, path, body, last_line) -> None:
+    db = Database(node)
+    db.put("lists/a", {})
+    db.load("items", [{"id": str(n), "list": "a", "status": "sent"} for n in range(1, 6)])
+    db.put("tags/1", {"item": "1"})
+    db.refer("items", "list", "lists", "null")
+    db.refer("tags", "item", "items")
+    before = documents_of(node)
+    mistake = write(node, method, path, body)
+
+    write(node, "PATCH", "items/2", {"note": 1})
+    write(node, "PATCH", "items?id:in=3,4&limit=all", {"note": 1})
+    db.load("items?existing=merge", [{"id": "5", "note": 1}])
+    shown = run(node.folder, *words(node, mistake, "--yes"), status=0).stdout
+    assert last_line in shown.splitlines()[-3:], shown
+    assert documents_of(node) == before | {f"items/{n}": before[f"items/{n}"] | {"note": 1} for n in range(2, 6)}
 
 
 def test_a_patch_that_was_undone_keeps_no_field(node: Node) -> None:
@@ -179,7 +256,7 @@ def test_notes_follow_a_rename(node: Node) -> None:
     declare_table(node, "items", {"id": {"type": "string"}} | renamed)
     write(node, "PATCH", "items/a", plus(1, "/count"))
     for _ in range(2):
-        assert listed(node, mistake, status=CONFLICT) == {"later_writes": ["a"]}
+        assert listed(node, mistake, "--subtract=count", status=CONFLICT) == {"later_writes": ["a"]}
         assert Database(node).get("items/a") == {"id": "a", "price": 100, "count": 3}
 
 
@@ -189,13 +266,13 @@ def test_patches_after_the_count_stay_too(node: Node) -> None:
     mistake = write(node, "PATCH", ALL, PAID | {"n": 100})
     write(node, "PATCH", ALL, plus(1))
 
-    terminal = ask_at_terminal(node, mistake)
+    terminal = ask_at_terminal(node, mistake, SUBTRACT)
     write(node, "PATCH", "items/paid", PAID)
     write(node, "PATCH", "items/set", {"n": 50})
     write(node, "PATCH", "items/sum", plus(1))
     assert terminal.end(b"y\n")[0] == CONFLICT, terminal.text
     assert "items/paid: the field status" in terminal.text and "items/set: the field n" in terminal.text
-    assert "items/sum:" not in terminal.text
+    assert "items/sum: the field" not in terminal.text
     for _ in range(2):
         assert values(node, "status") == {"paid": "paid", "set": "sent", "sum": "sent"}
         assert values(node, "n") == {"paid": 2, "set": 50, "sum": 3}
@@ -220,12 +297,13 @@ def test_inspect_shows_the_notes(node: Node) -> None:
     write(node, "PUT", "items/a", {"n": 1})
     mistake = write(node, "PATCH", "items/a", [{"op": "add", "path": "/s", "value": "x"}, *plus(7, min=0.5)])
     write(node, "PATCH", ALL, plus(1))
-    undo(node, mistake)
+    undo(node, mistake, SUBTRACT)
     write(node, "PATCH", ALL, PAID)
     node.stop()
     patch, bulk, undone, plain = [entry for entry in inspect_log(node) if "origin" in entry][-4:]
     assert patch["notes"] == [{"sets": "/s"}, {"increments": "/n", "min": "0.5"}]
-    assert bulk["operations"][0]["notes"] == [{"increments": "/n"}] and "notes" not in plain["operations"][0]
+    assert bulk["operations"][0]["notes"] == [{"increments": "/n"}]
+    assert plain["operations"][0]["notes"] == [{"sets": "/status"}]
     assert undone["origin"]["undoes"] == {"since": mistake - 1, "until": mistake, "choice": f"{1:016}"}
     text = inspect(node, "--log").stdout
     assert ", sets /s, increments /n" in text and f"takes back writes of revisions {mistake} to {mistake}" in text
@@ -259,7 +337,7 @@ def test_a_sum_loses_the_mistake(node: Node) -> None:
         for patch in later:
             write(node, "PATCH", f"items/{name}", patch)
 
-    period = ["items", "--to", to, "--until", until]
+    period = ["items", "--to", to, "--until", until, SUBTRACT]
     for _ in range(2):
         assert listed(node, *period, status=CONFLICT) == {"later_writes": sorted(list(cases)[7:])}
         assert values(node, "n") == {name: case[3] for name, case in cases.items()}
@@ -269,18 +347,39 @@ def test_a_sum_loses_the_mistake(node: Node) -> None:
     assert "min" not in listed(node, *period, status=CONFLICT)["later_writes"] and values(node, "n")["min"] == 0
 
 
-def test_the_first_increment_may_come_after_the_count(node: Node) -> None:
+def test_only_the_named_sums_lose_the_mistake(node: Node) -> None:
+    """Goal: the preview shows each subtraction, and marks a document that somebody has corrected."""
+    def add(amount: int) -> list[dict]:
+        return [*plus(amount, "/next"), *plus(amount, "/cash/a b")]
+
+    Database(node).load("items", [{"id": name, "next": 1, "cash": {"a b": 10}} for name in ("ada", "bob")])
+    mistake = write(node, "PATCH", ALL, add(1000))
+    write(node, "PATCH", ALL, add(1))
+    write(node, "PATCH", "items/ada", plus(-1000, "/cash/a b"))
+
+    shown = run(node.folder, *words(node, mistake, "--subtract=cash.a b", "--dry-run", "--yes"), status=0).stdout
+    assert "items/ada: cash.a b goes from 11 to -989" in shown and "items/bob: cash.a b goes from 1011 to 11" in shown
+    assert "items/ada: a later increment cancels" in shown and "may correct 1 document a second time" in shown
+    assert f"coracle undo {mistake} --subtract 'cash.a b,next'" in shown and "--yes" not in shown
+
+    for _ in range(2):
+        undo(node, mistake, "--subtract=cash.a b", "--where=id:notIn=ada", status=CONFLICT)
+        assert Database(node).get("items") == [{"id": name, "next": 1002, "cash": {"a b": 11}} for name in ("ada", "bob")]
+
+
+@pytest.mark.parametrize("options, status, n", [([], CONFLICT, 111), ([SUBTRACT], 0, 11)])
+def test_the_first_increment_may_come_after_the_count(node: Node, options: list[str], status: int, n: int) -> None:
     write(node, "PUT", "items/a", {"n": 10})
-    terminal = ask_at_terminal(node, write(node, "PATCH", "items/a", plus(100)))
+    terminal = ask_at_terminal(node, write(node, "PATCH", "items/a", plus(100)), *options)
     write(node, "PATCH", "items/a", plus(1))
-    assert terminal.end(b"y\n")[0] == 0 and values(node, "n") == {"a": 11}, terminal.text
+    assert terminal.end(b"y\n")[0] == status and values(node, "n") == {"a": n}, terminal.text
 
 
 def test_a_limit_holds_after_the_count(node: Node) -> None:
     write(node, "PUT", "items/a", {"n": 10})
     mistake = write(node, "PATCH", "items/a", plus(100))
     write(node, "PATCH", "items/a", plus(-1, min=0))
-    terminal = ask_at_terminal(node, mistake)
+    terminal = ask_at_terminal(node, mistake, SUBTRACT)
     write(node, "PATCH", "items/a", plus(-50, min=0))
     assert terminal.end(b"y\n")[0] == CONFLICT and values(node, "n") == {"a": 59}, terminal.text
 
@@ -294,17 +393,17 @@ def test_a_transfer_is_taken_back_beside_later_ones(node: Node) -> None:
     mistake = transfer(80, "a", "b")
     transfer(10, "c", "a")
     transfer(150, "b", "c")
-    assert listed(node, mistake, status=CONFLICT) == {"later_writes": ["b"], "kept_transactions": ["a"]}
+    assert listed(node, mistake, SUBTRACT, status=CONFLICT) == {"later_writes": ["b"], "kept_transactions": ["a"]}
     transfer(60, "c", "b")
-    assert listed(node, mistake) == {} and values(node, "n") == {"a": 110, "b": 10, "c": 180}
+    assert listed(node, mistake, SUBTRACT) == {} and values(node, "n") == {"a": 110, "b": 10, "c": 180}
 
 
 def test_two_undos_at_once_subtract_once(node: Node) -> None:
     write(node, "PUT", "items/a", {"n": 0})
     mistake = write(node, "PATCH", "items/a", plus(100))
     write(node, "PATCH", "items/a", plus(1))
-    terminal = ask_at_terminal(node, mistake)
-    undo(node, mistake)
+    terminal = ask_at_terminal(node, mistake, SUBTRACT)
+    undo(node, mistake, SUBTRACT)
     assert terminal.end(b"y\n")[0] == 0 and values(node, "n") == {"a": 1}, terminal.text
     assert listed(node, mistake) == {} and values(node, "n") == {"a": 1}
 
@@ -313,10 +412,11 @@ def test_overlapping_undos_subtract_once(node: Node) -> None:
     to = write(node, "PUT", "items/a", {"n": 0})
     first, second, third = (write(node, "PATCH", "items/a", plus(amount)) for amount in (100, 200, 400))
     write(node, "PATCH", "items/a", plus(1))
-    undo(node, first)
-    assert listed(node, "items", "--to", to, "--until", second) == {} and values(node, "n") == {"a": 401}
-    assert listed(node, second, status=CONFLICT) == {"later_writes": ["a"]} and values(node, "n") == {"a": 401}
-    assert listed(node, third) == {} and values(node, "n") == {"a": 1}
+    undo(node, first, SUBTRACT)
+    assert listed(node, "items", "--to", to, "--until", second, SUBTRACT) == {} and values(node, "n") == {"a": 401}
+    assert listed(node, second, SUBTRACT, status=CONFLICT) == {"later_writes": ["a"]}
+    assert values(node, "n") == {"a": 401}
+    assert listed(node, third, SUBTRACT) == {} and values(node, "n") == {"a": 1}
 
 
 def test_a_sum_comes_out_right_beside_its_writer(node: Node) -> None:
@@ -324,7 +424,7 @@ def test_a_sum_comes_out_right_beside_its_writer(node: Node) -> None:
     mistake = write(node, "PATCH", ALL, plus(1000))
     rounds = [write(node, "PATCH", ALL, plus(0.25))]
     with Background([lambda: rounds.append(write(node, "PATCH", ALL, plus(0.25)))], pause_s=0.001):
-        assert listed(node, mistake) == {} and listed(node, mistake) == {}
+        assert listed(node, mistake, SUBTRACT) == {} and listed(node, mistake) == {}
     assert set(values(node, "n").values()) == {Decimal(len(rounds)) / 4}
 
 
@@ -348,7 +448,7 @@ def test_sums_follow_a_model(node: Node, seed: int) -> None:
         number, amount, has_counted = dice.choice(members[-5:] if dice.random() < 0.7 else members)
         family = [member[0] for member in members if member[1] == amount]
         before, was = last_number(node), values(node, "n")
-        lists = undo(node, number, status=None)
+        lists = undo(node, number, SUBTRACT, status=None)
         print(f"undo {number}: {was} -> {values(node, 'n')}", lists, last_number(node))
         if last_number(node) > before:
             counts[amount] = not has_counted

@@ -37,7 +37,7 @@ from shop_mistakes import is_short, printed_undos
 FIRST, LAST = map(int, os.environ.get("CORACLE_MISTAKE_SEEDS", "2..2").split(".."))
 TROUBLES = ["follower", "races", "killed leader", "interruption"]
 SEQUELS = [None, "it runs twice", "the undo is repeated", "the undo is undone and repeated"]
-LISTS = ("later_writes", "failures", "kept_transactions", "written_again")
+LISTS = ("later_writes", "failures", "kept_transactions")
 TAKEN_NAME = row("owners", 2)["name"]
 
 
@@ -94,10 +94,6 @@ class Judge:
     def has_put(self, path: str) -> bool:
         return any(write.field == WHOLE and write.value for write in self.obstacles(path))
 
-    def may_repeat_mistake(self, path):
-        """The writer's PUT sets `views` to 0, as a restore does. The undo then reverts that field, and says so."""
-        return self.has_put(path) and path in self.right and bool({"views", WHOLE} & self.mistaken_fields(path))
-
     def check_reasons(self, report):
         """Returns the documents that the undo has left, wholly or in part, with the lists that name them."""
         left = {name: {f"{note['collection']}/{note['id']}": note["reason"] for note in report[name]}
@@ -132,16 +128,12 @@ class Judge:
             held = {"views"} if self.has_put(path) else set()
             assert all(document.get(k) == right.get(k) for k in {*document, *right} - held), (path, right)
 
-    def check(self, status, report, documents, is_repeated):
-        """The report of a repeated undo lacks what the interrupted one has reverted."""
+    def check(self, status, report, documents):
         left = self.check_reasons(report)
-        written_again = {f"{note['collection']}/{note['id']}" for note in report["written_again"]}
         assert status == (CONFLICT if left or report.get("refused_declarations") else 0)
         for path in sorted({*documents, *self.right}):
             if path in left:
                 self.check_left_document(path, documents.get(path), left[path] == "failures")
-            elif self.may_repeat_mistake(path) and (path in written_again or is_repeated):
-                assert documents[path] | {"views": 0} == self.right[path] | {"views": 0}, path
             else:
                 assert documents.get(path) == self.right.get(path), path
 
@@ -217,10 +209,11 @@ class Story:
         assert is_short(printed), printed
         return int(printed[1])
 
-    def undo(self, number, trouble, writer):
+    def undo(self, number, trouble, writer, *options):
         """Returns the exit status and the report of the undo that has run to its end."""
         home = self.dice.choice(self.followers if trouble == "follower" else self.cluster.nodes)
-        words = ["undo", number, "--yes", "--diff", "--output=json", "--data-dir", home.data_dir, "--node"]
+        words = ["undo", number, "--subtract=views", *options, "--yes", "--diff", "--output=json",
+                 "--data-dir", home.data_dir, "--node"]
         meddler = Meddler(self.leader, writer, trouble, self.dice)
         Proxy(self.fake, meddler, lambda _: False)
         nodes = [home] if trouble == "follower" else [self.fake, *self.followers]
@@ -252,10 +245,11 @@ class Story:
         if rows:
             self.undo(rows[-1]["last_revision"], "follower", writer)
 
-    def undo_all(self, numbers: list[int], trouble: str, sequel: str | None, writer: Writer) -> tuple[int, dict]:
+    def undo_all(self, numbers: list[int], trouble: str, sequel: str | None, writer: Writer,
+                 *options: str) -> tuple[int, dict]:
         """Returns the worst exit status, and a report that lists what any of the undos has listed."""
         since = self.revision()
-        results = [self.undo(number, trouble, writer) for number in self.dice.sample(numbers, len(numbers))]
+        results = [self.undo(number, trouble, writer, *options) for number in reversed(numbers)]
         if sequel == "the undo is undone and repeated":
             self.undo_last_undo(since, writer)
         if sequel and sequel.endswith("repeated"):
@@ -265,8 +259,11 @@ class Story:
 
     def play(self, choose, as_command, trouble, contests, sequel=None):
         mistake = choose(self.dice, self.leader, as_command)
-        writer = Writer(self.cluster, self.dice.random(), contests)
         sequel = sequel if mistake.may_run_twice else None
+        # A second run that only repeats the first needs an option, which would also revert the writer's prices.
+        options = ["--revert-repeated"] if sequel == "it runs twice" and choose is patch_all else []
+        contests = contests and not options
+        writer = Writer(self.cluster, self.dice.random(), contests)
         print(f"{mistake.words or mistake.request[:2]}, {trouble}, contests={contests}, {sequel}")
         for collection in SHOP:  # so that a restore has something to change
             writer.view(f"{collection}/{ROWS[collection][0]}")
@@ -284,12 +281,12 @@ class Story:
                 if contests:
                     writer.set_wrong_price(f"{collection}/{ROWS[collection][2]}")
                     writer.set_price(f"{collection}/{ROWS[collection][1]}")
-            status, report = self.undo_all(numbers, trouble, sequel, writer)
+            status, report = self.undo_all(numbers, trouble, sequel, writer, *options)
 
         documents, (own, foreign) = read_documents(self.leader), read_declarations(self.leader)
         judge = Judge(mistake, before, writer.writes, since, until)
         try:
-            judge.check(status, report, documents, is_repeated=trouble == "interruption")
+            judge.check(status, report, documents)
         except AssertionError:
             print(f"after revision {since}:", *writer.writes, sep="\n  ")
             raise

@@ -69,10 +69,10 @@ class Model:
             del self.owed[name]
 
     def good_write(self, name, new, is_import, named):
-        """`named` has the fields of a patch of this one document, or is None for a PUT."""
+        """`named` has the fields of a patch, or is None for a replacement."""
         old, wanted = self.documents.get(name), self.wanted(name)
         if named is None:
-            named = list(VALUES) if old == new else []
+            named = FIELDS
         if None in (old, new, wanted):
             if wanted != old and (wanted != new or (not is_import and new and may_be_computed(nest(new)))):
                 self.listed.add(name)
@@ -123,15 +123,15 @@ class Story:
     def fields(self):
         return {name: self.random.choice(values) for name, values in VALUES.items() if self.random.random() < 0.8}
 
-    def patch(self, names, is_single=False):
+    def patch(self, names):
         chosen = {name: self.random.choice([*VALUES[name], None]) for name in self.random.sample(names, 2)}
-        self.named = list(chosen) if is_single else []
+        self.named = list(chosen)
         return json.dumps(nest(chosen))
 
     def load(self, names):
         lines = "".join(json.dumps({"id": name} | nest(self.fields())) + "\n" for name in names)
         self.send("POST", f"?existing=replace&{self.expiry()}", lines, {"Content-Type": NDJSON})
-        self.is_import = True
+        self.is_import, self.named = True, None
 
     def single_write(self):
         name, kind = self.random.choice(IDS), self.random.random()
@@ -147,7 +147,7 @@ class Story:
             self.send("PUT", f"/{name}", json.dumps(nest(dict(fields)), indent=1))
             self.named = None
         else:
-            self.send("PATCH", f"/{name}?{self.expiry()}", self.patch(list(VALUES), is_single=True), MERGE)
+            self.send("PATCH", f"/{name}?{self.expiry()}", self.patch(list(VALUES)), MERGE)
 
     def bulk_write(self, drops):
         """The change is large enough to be told from single writes."""

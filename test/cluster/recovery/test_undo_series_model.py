@@ -3,8 +3,7 @@ means that all are right. Method: random requests set fields, count, append, tra
 them may be taken back, also an undo, and also twice. The model keeps the operations and not their results. A document
 is right if it is what the operations give that no undo has taken back. The values are few, so they often return.
 
-A write that gives a field the value that it has is no operation: it may come from a client that has read the
-field and writes it back. `undo` may still keep and list its document.
+A write that gives a field the value that it has is no operation, but `undo` may keep and list its document.
 
 CORACLE_SERIES_SEEDS chooses the seeds, such as 1..500."""
 
@@ -183,7 +182,7 @@ class Story:
 
     def undo(self, target):
         words = ["--node", self.node.address, "--data-dir", self.node.data_dir, "--yes", "--diff", "--output=json"]
-        done = run(self.node.folder, "undo", target.revision, *words)
+        done = run(self.node.folder, "undo", target.revision, "--subtract=credits", *words)
         assert done.returncode in (0, 4), done.stderr
         report, before = json.loads(done.stdout), self.documents
         listed = {entry["id"] for entry in report["later_writes"] + report["kept_transactions"]}

@@ -152,7 +152,7 @@ def test_all_features_go_up_and_back_and_up(make_cluster, monkeypatch):
     check_formats(upgrade.leader)
     witness = upgrade.witness()
     assert undo(witness, *second["delete"]) == {"restore": POSITIONS, "written": POSITIONS}
-    undo_mistakes_with_notes(witness, upgrade.summed[1])
+    undo_mistakes_with_notes(witness, upgrade.summed[1], options=())  # it subtracts unasked
     monkeypatch.setattr(process, "BINARY", BINARY)
 
     def upgrade_and_finish_after_the_last(node):

@@ -440,10 +440,12 @@ def check_bulk_replays(node, keyed, noted):
     assert Database(node).get(f"fees-{noted['part']}") == [{"id": 1, "fee": 11}, {"id": 2, "fee": 12}]
 
 
-def undo_mistakes_with_notes(node, noted):
-    """An increment is subtracted, but only once. A value that a later patch has confirmed stays."""
+def undo_mistakes_with_notes(node, noted, options=("--subtract=coins",)):
+    """An increment is subtracted if the user asks for it, and only once. A value that a later patch has confirmed
+    stays."""
+    undo(node, noted["mistakes"]["undone"])
     for revision in noted["mistakes"].values():
-        undo(node, revision, status=None)
+        undo(node, revision, *options, status=None)
     coins = {purse["id"]: purse["coins"] for purse in Database(node).get(f"purses-{noted['part']}")}
     assert coins == {"incremented": 107, "confirmed": 0, "undone": 107}
 

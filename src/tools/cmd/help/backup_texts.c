@@ -83,6 +83,8 @@ const struct command_help UNDO_HELP = {
             {"diff", "First show each change."},
             COMMON_YES_FOR_SCRIPTS,
             {"where", "Take back only the documents that matched this."},
+            {"revert-repeated", "Also take back values that a later write may have meant."},
+            {"subtract", "Subtract the mistake from these fields, if they were only incremented since."},
             {"to", "Instead of NUMBER: the revision or time to go back to, for a collection or a document."},
             {"until", "With --to: the end of a period. Later writes stay."},
             COMMON_DATA_DIR,

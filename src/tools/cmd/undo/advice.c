@@ -5,15 +5,18 @@
 
 #include <inttypes.h>
 
-/* Appends the options with which a second run decides about each document as this one has. */
-static void append_rules(const struct undo *undo, struct bytes *out) {
+/* Appends the options with which a second run decides about each document by these rules. */
+static void append_rules(const struct undo *undo, const struct undo_rules *rules, struct bytes *out) {
   /* A state is repeated as a period, which by default deletes new documents and keeps transactions whole. So
    * --keep-new and --split-transactions may be needed although the user has not given them. */
-  const struct undo_rules *rules = &undo->rules;
   if (rules->keep_changed) bytes_append_string(out, " --keep-changed");
   if (!rules->delete_new) bytes_append_string(out, " --keep-new");
   if (rules->include_expiring) bytes_append_string(out, " --include-expiring");
   if (rules->revert_repeated) bytes_append_string(out, " --revert-repeated");
+  if (rules->subtract != NULL) {
+    bytes_append_string(out, rules->subtract[0] == '-' ? " --subtract=" : " --subtract ");
+    shell_word_append(out, slice_of(rules->subtract));
+  }
   if (rules->split_transactions) bytes_append_string(out, " --split-transactions");
   if (undo->options->rules.keep_timestamps) bytes_append_string(out, " --keep-timestamps");
   if (rules->keep_defaults) bytes_append_string(out, " --keep-defaults");
@@ -66,19 +69,27 @@ void undo_append_place(const struct undo *undo, struct bytes *out) {
   if (local->memory_mib != 0) bytes_printf(out, " --replay-mib %" PRIu64, local->memory_mib);
 }
 
-/* `adds_defaults` is for a run without the schemas. */
-static void append_second_undo(const struct undo *undo, bool with_declarations, bool adds_defaults,
-                               struct bytes *out) {
-  bytes_append_string(out, "  coracle undo");
+static void append_undo(const struct undo *undo, const struct undo_rules *rules, bool with_declarations,
+                        struct bytes *out) {
+  bytes_append_string(out, "coracle undo");
   mistake_append_options(undo->mistake, with_declarations, out);
-  append_rules(undo, out);
-  if (adds_defaults && !undo->rules.keep_defaults) bytes_append_string(out, " --keep-defaults");
+  append_rules(undo, rules, out);
   if (with_declarations && undo->declarations.later_values_n > 0)
     bytes_append_string(out, " --delete-later-values");
   if (leaves_values_lost(undo)) bytes_append_string(out, " --skip-lost-values");
   undo_append_place(undo, out);
-  if (undo->options->yes) bytes_append_string(out, " --yes");
+  /* After a dry run, the user has not yet accepted any write. */
+  if (undo->options->yes && !undo->options->dry_run) bytes_append_string(out, " --yes");
   append_subject(undo->mistake->subject, out);
+}
+
+/* `adds_defaults` is for a run without the schemas. */
+static void append_second_undo(const struct undo *undo, bool with_declarations, bool adds_defaults,
+                               struct bytes *out) {
+  struct undo_rules rules = undo->rules;
+  rules.keep_defaults |= adds_defaults;
+  bytes_append_string(out, "  ");
+  append_undo(undo, &rules, with_declarations, out);
   bytes_append_string(out, "\n");
 }
 
@@ -144,4 +155,39 @@ void undo_append_advice(const struct undo *undo, struct bytes *out) {
   } else {
     append_way_past_schemas(undo, out);
   }
+}
+
+bool undo_append_offered_command(const struct undo *undo, enum undo_offer offer, struct bytes *out) {
+  const bool has_fields = offer == UNDO_OFFER_REPEATED ? undo->plan.repeated_n > 0 : undo->unnamed_sums.n > 0;
+  /* The command would also accept the loss for which this undo was refused. */
+  if (!has_fields || undo->is_refused) return false;
+
+  struct undo_rules rules = undo->rules;
+  struct bytes sums = {0};
+  if (offer == UNDO_OFFER_REPEATED) {
+    rules.revert_repeated = true;
+  } else {
+    if (rules.subtract != NULL) bytes_printf(&sums, "%s,", rules.subtract);
+    bytes_append_slice(&sums, slice_of_bytes(&undo->unnamed_sums));
+    rules.subtract = bytes_text(&sums);
+  }
+  append_undo(undo, &rules, undo->mistake->has_declarations, out);
+  bytes_close(&sums);
+  return true;
+}
+
+void undo_append_offers(const struct undo *undo, struct bytes *out) {
+  static const char *const conditions[UNDO_OFFERS_N] = {
+      [UNDO_OFFER_REPEATED] = "Some fields still have the mistake's value. If no later write has meant it",
+      [UNDO_OFFER_SUBTRACT] =
+          "Some fields were only incremented since. Never subtract from a counter that hands out numbers.\n"
+          "If they are balances that still contain the mistake"};
+  struct bytes command = {0};
+  for (enum undo_offer offer = 0; offer < UNDO_OFFERS_N; offer++) {
+    command.n = 0;
+    if (undo_append_offered_command(undo, offer, &command))
+      bytes_printf(out, "%s, %srun:\n  %s\n", conditions[offer],
+                   is_from_copy(undo) ? "take a new copy and " : "", bytes_text(&command));
+  }
+  bytes_close(&command);
 }

@@ -7,6 +7,7 @@
 #include "cmd/help/texts.h"
 #include "filter/query.h"
 #include "requests/timeout_option.h"
+#include "terminal/question.h"
 #include "terminal/signals.h"
 #include "terminal/terminal.h"
 
@@ -65,8 +66,16 @@ static const struct option OPTIONS[] = {
     },
     {
         UNDO_FLAG("revert-repeated", rules.revert_repeated),
-        .help = "Also take back a field that a later patch has set to the same, mistaken value, or that a "
-                "PUT has repeated without changing anything.",
+        .help = "Also take back the fields that still have the mistake's value, although a later write may "
+                "have meant it.",
+    },
+    {
+        TEXT_OPTION("subtract", "FIELD,...", offsetof(struct undo_options, rules.subtract)),
+        .max = 64 * 1024,
+        .is_list = true,
+        .has_no_variable = true,
+        .help = "Subtract the mistake from these fields, if later writes have only incremented them. This "
+                "suits a balance, but no counter that hands out numbers.",
     },
     {
         UNDO_FLAG("split-transactions", rules.split_transactions),
@@ -150,29 +159,50 @@ static const struct option_command COMMAND = {
     .check = check_options,
 };
 
-static bool confirm(struct undo *undo, const char *text) {
+static bool is_at_terminal(void) {
+  return isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+}
+
+static bool confirm(struct undo *undo) {
   if (undo->options->yes) return true;
-  if (isatty(STDIN_FILENO) && isatty(STDERR_FILENO)) return client_confirm(&undo->client, text);
+  if (is_at_terminal()) return client_confirm(&undo->client, "");
   return client_fail(&undo->client,
                      "cannot ask for confirmation without a terminal, so nothing was changed; "
                      "pass --yes to %s",
                      changes_declarations(undo) ? "make these changes" : "write these documents");
 }
 
-/* Prints the plan, unless the output is JSON. If the undo will write, this asks for confirmation, and returns
- * false without it. */
-static bool show_and_confirm(struct undo *undo, bool will_write) {
+static bool has_changes(const struct undo *undo) {
+  return undo->plan.writes_n > 0 || changes_declarations(undo);
+}
+
+static bool may_ask(const struct undo *undo) {
+  return !undo->options->yes && !undo->options->dry_run && is_at_terminal();
+}
+
+/* Prints the plan, unless the output is JSON. */
+static void show_plan(struct undo *undo) {
   const bool is_text = undo->options->client.output == CLIENT_TEXT;
   struct bytes plan = {0};
+  undo_declarations_describe(&undo->declarations, undo->mistake->has_declarations ? &undo->plan : NULL);
   if (is_text && undo->options->diff) undo_print_differences(undo);
   undo_append_plan(undo, &plan);
   if (is_text) client_print(&plan);
-  undo->is_plan_shown = true;
-  /* The question includes the plan if the user has not just seen it. */
+
+  /* A question needs the plan, also if the user has not just seen it. */
   const bool was_seen = is_text && isatty(STDOUT_FILENO);
-  const bool may_continue = !will_write || confirm(undo, was_seen ? "" : bytes_text(&plan));
+  if (!was_seen && may_ask(undo) && (has_changes(undo) || undo->plan.repeated_n > 0))
+    fputs(bytes_text(&plan), stderr);
   bytes_close(&plan);
-  return may_continue;
+}
+
+/* Returns true if the user at the terminal chooses --revert-repeated. */
+static bool ask_about_repeated_fields(const struct undo *undo) {
+  const uint64_t n = undo->plan.repeated_n;
+  if (n == 0 || !may_ask(undo)) return false;
+  fprintf(stderr, "In %s document%s, a later write may have meant the mistake's value.\n", GROUPED(n),
+          n == 1 ? "" : "s");
+  return question_confirm("Revert those fields too?", QUESTION_DEFAULT_NO);
 }
 
 /* Makes the changes of declarations that the documents need first. */
@@ -188,7 +218,7 @@ static enum outcome begin_declarations(struct undo *undo) {
 static enum outcome write_again(struct undo *undo) {
   undo_keep_first_count(undo);
   undo->written_before_n = undo->report.counts[UNDO_WRITTEN];
-  undo_report_continue(&undo->report, &undo->plan);
+  undo_report_continue(&undo->report);
   const enum outcome outcome = undo_count_again(undo);
   if (outcome != OUTCOME_DONE || undo->plan.writes_n == 0) return outcome;
   return undo_write_plan(&undo->client, &undo->target, &undo->plan, &undo->report);
@@ -239,6 +269,9 @@ static enum outcome write_and_report(struct undo *undo, struct bytes *out) {
   }
   if (outcome == OUTCOME_DONE && count_failures(&undo->report) + undo->declarations.failures.n > 0)
     outcome = OUTCOME_CONFLICT;
+  /* The last patches may have overwritten a repeated value, which only another count would find. */
+  if (outcome == OUTCOME_DONE && undo->report.has_busy_documents) outcome = OUTCOME_CONFLICT;
+  undo_append_written_documents(undo, out);
   if (outcome != OUTCOME_DONE) undo_append_advice(undo, out);
   return outcome;
 }
@@ -261,6 +294,7 @@ static enum outcome refuse_to_delete_values(struct undo *undo) {
               "To accept that, add --delete-later-values",
               deletes ? "delete" : "", deletes && cuts ? " or " : "", cuts ? "cut" : "", GROUPED(n),
               n == 1 ? "" : "s", cuts ? "since" : "into new fields");
+  undo->is_refused = true;
   return OUTCOME_CONFLICT;
 }
 
@@ -271,6 +305,7 @@ static enum outcome refuse_to_skip_values(struct undo *undo) {
       &undo->client,
       "nothing was changed, because the old values of a removed field would stay lost. First take back "
       "its removal as the plan says, or add --skip-lost-values to do without them");
+  undo->is_refused = true;
   return OUTCOME_CONFLICT;
 }
 
@@ -281,12 +316,10 @@ static void append_own_number(const struct undo *undo, struct bytes *out) {
   bytes_printf(out, "This undo has the number %" PRIu64 ", in case you want to undo it too.\n", number);
 }
 
-/* Shows the plan, asks, writes, and prints the result. Returns the command's exit status. */
+/* Asks, writes, and prints the result. Returns the command's exit status. */
 static enum outcome confirm_and_write(struct undo *undo) {
-  const bool has_changes = undo->plan.writes_n > 0 || changes_declarations(undo);
-  const bool will_write = has_changes && !undo->options->dry_run;
-  undo_declarations_describe(&undo->declarations, undo->mistake->has_declarations ? &undo->plan : NULL);
-  if (!show_and_confirm(undo, will_write)) return OUTCOME_FAILED;
+  const bool will_write = has_changes(undo) && !undo->options->dry_run;
+  if (will_write && !confirm(undo)) return OUTCOME_FAILED;
 
   enum outcome outcome = OUTCOME_DONE;
   struct bytes text = {0};
@@ -297,14 +330,17 @@ static enum outcome confirm_and_write(struct undo *undo) {
     outcome = refuse_to_skip_values(undo);
   else if (will_write)
     outcome = write_and_report(undo, &text);
-  else if (has_changes)
+  else if (has_changes(undo))
     bytes_append_string(&text, "This is a dry run, so nothing was changed.\n");
   else
     bytes_append_string(&text, "There is nothing to write.\n");
   /* A script must learn that a part of the mistake stays, even if all planned writes have succeeded. */
   if (outcome == OUTCOME_DONE && !undo->options->dry_run && plan_leaves_part_of_mistake(undo))
     outcome = OUTCOME_CONFLICT;
-  if (outcome == OUTCOME_DONE || outcome == OUTCOME_CONFLICT) append_own_number(undo, &text);
+  if (outcome == OUTCOME_DONE || outcome == OUTCOME_CONFLICT) {
+    undo_append_offers(undo, &text);
+    append_own_number(undo, &text);
+  }
 
   if (undo->options->client.output == CLIENT_TEXT)
     client_print(&text);
@@ -322,20 +358,38 @@ static void set_rules(struct undo *undo, const struct mistake *mistake, struct e
     undo->rules.delete_new = !undo->options->keep_new;
   else
     undo->rules.split_transactions = true;
+  undo->rules.unnamed_sums = &undo->unnamed_sums;
   if (mistake->filter == NULL) return;
   *where = (struct evaluator){.query = mistake->filter, .checks_ambiguities = true};
   undo->rules.where = where;
   undo->rules.ambiguity = &undo->ambiguity;
 }
 
-static void close_undo(struct undo *undo) {
-  undo_report_close(&undo->report);
-  bytes_close(&undo->ambiguity);
-  bytes_close(&undo->first_changes);
+static void close_count(struct undo *undo) {
   for (size_t i = 0; i < undo->orphans.n; i++) store_record_unref(undo->orphans.at[i]);
   ARRAY_CLOSE(undo->orphans);
   undo_close_plan(undo);
   undo_declarations_close(&undo->declarations);
+}
+
+static void close_undo(struct undo *undo) {
+  undo_report_close(&undo->report);
+  close_count(undo);
+  bytes_close(&undo->ambiguity);
+  bytes_close(&undo->unnamed_sums);
+  bytes_close(&undo->first_changes);
+}
+
+/* Makes the plan, and shows it. The user's answer may call for a second one. */
+static enum outcome count_and_show(struct undo *undo, struct mistake *mistake) {
+  for (;;) {
+    const enum outcome outcome = undo_count(undo, mistake);
+    if (outcome != OUTCOME_DONE) return outcome;
+    show_plan(undo);
+    if (!ask_about_repeated_fields(undo)) return OUTCOME_DONE;
+    undo->rules.revert_repeated = true;
+    close_count(undo);
+  }
 }
 
 /* Each step runs only if those before it have succeeded. The outcome is the exit status. */
@@ -352,7 +406,7 @@ static enum outcome take_back(struct undo *undo) {
   enum outcome outcome = OUTCOME_INVALID;
   if (mistake_read(&mistake, &options->mistake, undo->rules.seed, &why)) {
     set_rules(undo, &mistake, &where);
-    outcome = undo_count(undo, &mistake);
+    outcome = count_and_show(undo, &mistake);
   } else {
     client_fail(&undo->client, "%s", bytes_text(&why));
   }

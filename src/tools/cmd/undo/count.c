@@ -49,6 +49,7 @@ static enum outcome read_cluster(struct undo *undo) {
                      NULL) != 0)
     outcome = fail(undo, "the server does not respond like a Coracle node; check --node");
 
+  undo->cluster_protocol = view.protocol.n;
   undo->target.clock_ms = view.clock_ms.n;
   undo->target.clock_read_ms = clock_now_ms();
   for (size_t i = 0; i < view.options_n; i++)
@@ -180,10 +181,12 @@ static enum outcome plan_from_range(struct undo *undo, struct past *past) {
 }
 
 /* Without these options, the same number would take back more, or in another way. */
-static bool has_own_rules(const struct undo_options *options) {
-  const struct undo_rules *rules = &options->rules;
-  return options->keep_new || rules->split_transactions || rules->include_expiring ||
-         rules->keep_timestamps || rules->keep_defaults || rules->revert_repeated;
+static bool has_own_rules(const struct undo *undo) {
+  const struct undo_rules *rules = &undo->options->rules;
+  /* The user may have chosen --revert-repeated at the terminal. */
+  return undo->options->keep_new || rules->split_transactions || rules->include_expiring ||
+         rules->keep_timestamps || rules->keep_defaults || rules->subtract != NULL ||
+         undo->rules.revert_repeated;
 }
 
 /* Finds the declarations of the mistake's revisions. If the undo leaves them, they only make a remark, so an
@@ -196,7 +199,7 @@ static enum outcome plan_declarations(struct undo *undo, struct past *past) {
   d->since = mistake->declarations_since;
   d->until = mistake->declarations_until;
   d->change = mistake_origin(mistake);
-  d->number = mistake->is_whole_change && !has_own_rules(undo->options) ? mistake->number : 0;
+  d->number = mistake->is_whole_change && !has_own_rules(undo) ? mistake->number : 0;
   d->requests = (struct document_options){.timeout_ms = undo->target.timeout_ms, .prune = true, .fill = true};
   if (mistake->subject.id.n > 0 || mistake->token != NULL) return OUTCOME_DONE;
 
@@ -229,8 +232,7 @@ static enum outcome plan_documents(struct undo *undo, struct past *past) {
 void undo_close_plan(struct undo *undo) {
   undo_plan_close(&undo->plan);
   undo->plan = (struct undo_plan){0};
-  undo->is_plan_shown = false;
-  undo->in_parts_n = 0;
+  undo->in_parts_n = undo->unnamed_sums.n = 0;
   undo_range_close(&undo->range);
   past_documents_close(&undo->then);
   past_documents_close(&undo->now);
@@ -269,6 +271,13 @@ static void follow_references(struct undo *undo) {
   reference_set_release(references);
 }
 
+/* Returns true unless the user's options leave some of the mistake's writes out. */
+static bool has_all_documents(const struct undo *undo) {
+  const struct mistake *mistake = undo->mistake;
+  return mistake->subject.collection.n == 0 && mistake->subject.tables == NULL && mistake->filter == NULL &&
+         !mistake->keeps_writes && !undo->rules.keep_changed;
+}
+
 /* Checks that the plan can be written, and tells the writer how. */
 static enum outcome prepare_writes(struct undo *undo) {
   if (undo->ambiguity.n > 0) return fail_for_ambiguity(undo);
@@ -280,7 +289,9 @@ static enum outcome prepare_writes(struct undo *undo) {
       (undo->mistake->form != MISTAKE_STATE || undo->mistake->has_declarations) && !is_from_copy(undo);
   undo->target.undone = undone_writes_of(undo->mistake);
   /* With --revert-repeated, no later undo must bring a repeated field back. */
-  undo->target.undone.counted = undo->rules.revert_repeated ? UINT64_MAX : undo->from;
+  undo->target.undone.counted =
+      undone_make_counted(undo->rules.revert_repeated ? UINT64_MAX : undo->from,
+                          has_all_documents(undo) && undo->cluster_protocol >= PROTOCOL_BULK_NOTES);
   undo->target.seed = undo->rules.seed;
   return OUTCOME_DONE;
 }

@@ -17,7 +17,7 @@ uint64_t undo_document_memory(const struct undo_document *document) {
          (document->is_current_copy ? document->current->body_bytes : 0) +
          (document->source != NULL && document->source != document->base ? document->source->body_bytes : 0) +
          (document->merged != NULL ? document->wanted.body.n : 0) +
-         (document->sums != NULL ? document->sums->bytes : 0) +
+         (document->later != NULL ? document->later->bytes : 0) +
          (document->conflict != NULL ? strlen(document->conflict) : 0);
 }
 
@@ -92,15 +92,14 @@ struct undo_document *undo_document_new(const struct undo_rules *rules, const st
   return document;
 }
 
-/* ---- Later writes ---- */
+/* ---- Reasons ---- */
 
-/* Adds a reason why a part of the mistake stays to the document's list for the user. The reason is `before`,
- * a field's name (which may be empty) and `after`. */
-static void add_conflict(struct undo_document *document, const char *before, struct slice name,
-                         const char *after) {
+/* Adds an item to a list for the user, which is NULL at first. The item is `before`, a field's name (which
+ * may be empty) and `after`. */
+static void add_item(char **list, const char *before, struct slice name, const char *after) {
   enum { NAME_BYTES_MAX = 200, TEXT_BYTES_MAX = 1000 };
   struct bytes text = {0};
-  const char *earlier = document->conflict != NULL ? document->conflict : "";
+  const char *earlier = *list != NULL ? *list : "";
   const size_t n = strlen(earlier);
   /* A document may have thousands of conflicts. A full list ends with "...", and takes no more. */
   if (n > TEXT_BYTES_MAX) return;
@@ -110,103 +109,186 @@ static void add_conflict(struct undo_document *document, const char *before, str
   while (shown < name.n && (name.at[shown] & 0xc0) == 0x80) shown--;
   bytes_printf(&text, "%.*s%s", (int)shown, shown > 0 ? name.at : "", after);
   if (text.n > TEXT_BYTES_MAX) bytes_append_string(&text, "; ...");
-  free(document->conflict);
-  document->conflict = memory_strndup(bytes_text(&text), text.n);
+  free(*list);
+  *list = memory_strndup(bytes_text(&text), text.n);
   bytes_close(&text);
 }
 
+/* These two add a reason why a part of the mistake stays. */
 static void add_document_conflict(struct undo_document *document, const char *reason) {
-  add_conflict(document, reason, (struct slice){0}, "");
+  add_item(&document->conflict, reason, (struct slice){0}, "");
 }
 
-static void add_field_conflict(void *document, struct slice path, struct slice wanted, struct slice now) {
-  (void)wanted, (void)now;
-  add_conflict(document, "the field ", path, " was changed since");
+static void add_field_conflict(struct undo_document *document, struct slice path, const char *reason) {
+  add_item(&document->conflict, "the field ", path, reason);
 }
 
-/* Returns the wanted deadline after a later write. If that write has changed the deadline, it wins. That is a
- * conflict if the undo wanted a third one. */
-static uint64_t merge_deadlines(struct undo_document *document, uint64_t old_ms, uint64_t new_ms) {
-  const uint64_t wanted_ms = document->wanted.expires_ms;
-  if (old_ms == new_ms) return wanted_ms;
-  if (!undo_has_deadline(wanted_ms, old_ms) && !undo_has_deadline(wanted_ms, new_ms))
-    add_document_conflict(document, "its time to live was changed since");
+/* ---- Repeated and incremented fields ---- */
+
+/* Returns true if the path stands between the commas of the list. The path may have commas too. */
+static bool list_has_path(struct slice list, struct slice path) {
+  for (size_t at = 0, end = path.n; end <= list.n; at++, end++)
+    if ((at == 0 || list.at[at - 1] == ',') && (end == list.n || list.at[end] == ',') &&
+        slice_equal((struct slice){list.at + at, path.n}, path))
+      return true;
+  return false;
+}
+
+/* Adds a field to the command that the undo offers. If that is full, its run offers the further fields. */
+static void offer_subtraction(struct bytes *paths, struct slice path) {
+  enum { PATHS_BYTES = 1000 };
+  if (paths == NULL || paths->n > PATHS_BYTES || list_has_path(slice_of_bytes(paths), path)) return;
+  if (paths->n > 0) bytes_append_string(paths, ",");
+  bytes_append_slice(paths, path);
+}
+
+enum settling { SETTLE_REPEATED, SETTLE_ALL };
+
+struct settlement {
+  const struct undo_rules *rules;
+  struct undo_document *document;
+  enum settling settling;
+  struct later_fields *left; /* the fields that are still to be taken back */
+};
+
+/* Chooses between the wanted value of a sum and its present one. */
+static struct slice settle_sum(struct settlement *settlement, const struct later_field *sum,
+                               const struct field_versions *field) {
+  const struct undo_rules *rules = settlement->rules;
+  struct undo_document *document = settlement->document;
+  const bool are_numbers = sum_is_number(field->wanted) && sum_is_number(field->new);
+  if (are_numbers && !later_field_allows(sum, field->wanted)) {
+    add_field_conflict(document, field->path,
+                       " was incremented since, and would pass the min or max of that increment");
+    return field->new;
+  }
+
+  /* Only the user knows whether it is a balance, or a counter that must never go back. */
+  document->may_be_corrected |= sum->may_be_corrected;
+  if (rules->subtract == NULL || !list_has_path(slice_of(rules->subtract), field->path)) {
+    add_field_conflict(document, field->path, " was incremented since (see --subtract)");
+    offer_subtraction(rules->unnamed_sums, field->path);
+    return field->new;
+  }
+
+  /* The mistake's last write may have stored something else than a number. That is simply replaced. */
+  if (!are_numbers) return field->wanted;
+  struct bytes values = {0};
+  bytes_printf(&values, " goes from %.*s to %.*s", (int)field->new.n, field->new.at, (int)field->wanted.n,
+               field->wanted.at);
+  add_item(&document->subtractions, "", field->path, bytes_text(&values));
+  bytes_close(&values);
+  later_fields_add_copy(&settlement->left, sum);
+  return field->wanted;
+}
+
+static struct slice settle_field(void *argument, const struct field_versions *field) {
+  struct settlement *settlement = argument;
+  struct undo_document *document = settlement->document;
+  const struct later_field *later = later_fields_find(document->later, field->pointer);
+  if (later == NULL) return field->wanted;
+  if (fields_are_equal(field->wanted, field->new)) return field->new;
+
+  /* One write may have set the value to which another has added. No option takes that back. */
+  if (later->is_repeated && later->is_incremented) {
+    add_field_conflict(document, field->path, " was incremented since, and may have been set too");
+    return field->new;
+  }
+  if (later->is_repeated && !settlement->rules->revert_repeated) {
+    add_field_conflict(document, field->path, " was set to the same value since (see --revert-repeated)");
+    document->keeps_repeated = true;
+    return field->new;
+  }
+
+  if (settlement->settling == SETTLE_REPEATED)
+    later_fields_add_copy(&settlement->left, later);
+  else if (later->is_incremented)
+    return settle_sum(settlement, later, field);
+  return field->wanted;
+}
+
+/* Lets the options decide about the repeated fields, and with SETTLE_ALL about the sums. A field that stays
+ * gets its value of the version `now` in the wanted one. After SETTLE_ALL, `later` has only the sums from
+ * which the undo subtracts. */
+static void settle_later_fields(const struct undo_rules *rules, struct undo_document *document,
+                                struct slice now, enum settling settling) {
+  const struct slice wanted = document->wanted.body;
+  struct settlement settlement = {rules, document, settling, NULL};
+  struct bytes text = {0};
+  if (document->later == NULL) return;
+  if (wanted.at != NULL && now.at != NULL && undo_is_json(rules, wanted) && undo_is_json(rules, now)) {
+    const bool differs =
+        fields_choose(wanted, now, now, &text, &(struct field_chooser){settle_field, &settlement});
+    set_wanted_body(document, differs ? slice_of_bytes(&text) : now);
+  }
+  bytes_close(&text);
+  later_fields_free(document->later);
+  document->later = settlement.left;
+}
+
+/* ---- Later writes ---- */
+
+/* Returns the intent of a write that means only the values which it changes. */
+static struct undo_intent intent_without_fields(void) {
+  return (struct undo_intent){.notes = slice_of("")};
+}
+
+/* A write that is no part of the mistake. */
+struct later_write {
+  const struct undo_rules *rules;
+  struct undo_document *document;
+  struct undo_version old; /* the version that it has replaced */
+  const struct undo_step *step;
+  bool may_compute; /* it may have reached an old value by chance; see add_set_back() */
+
+  struct named_fields named; /* from its notes */
+  struct bytes sum;          /* the text of the last chosen value, if that is new */
+};
+
+/* Returns true unless the history shows which fields the write has meant. */
+static bool may_mean_all_fields(const struct later_write *write) {
+  /* An undo means only the fields that it changes. A filling must go with its declaration, although every
+   * later write has had to follow that schema. */
+  return write->step->intent.notes.at == NULL && !is_by_undo(write->step->author) &&
+         !write->document->is_only_filled;
+}
+
+/* Returns the wanted deadline after a later write. It counts as one more field, which notes do not name. */
+static uint64_t merge_deadlines(const struct later_write *write) {
+  struct undo_document *document = write->document;
+  const uint64_t wanted_ms = document->wanted.expires_ms, old_ms = write->old.expires_ms,
+                 new_ms = write->step->version.expires_ms;
+  const bool has_mistake = !undo_has_deadline(wanted_ms, old_ms) && !undo_has_deadline(wanted_ms, new_ms);
+  if (old_ms != new_ms) {
+    if (has_mistake) add_document_conflict(document, "its time to live was changed since");
+    return new_ms;
+  }
+
+  /* An undo may have put another deadline in the place of the write's own (timeline.h). */
+  const bool is_repeated = may_mean_all_fields(write) && !write->step->intent.is_taken_back &&
+                           new_ms == undo_version_of(write->step->record).expires_ms;
+  if (!has_mistake || !is_repeated || write->rules->revert_repeated) return wanted_ms;
+  add_document_conflict(document, "its time to live was set to the same value since (see --revert-repeated)");
+  document->keeps_repeated = true;
   return new_ms;
 }
 
-/* Merges a deletion or expiry of the version `old`, which is no part of the mistake, into the wanted
- * version. */
-static void keep_deletion(struct undo_document *document, struct undo_version old, bool is_expiry) {
-  const struct undo_version wanted = document->wanted;
+/* Merges a deletion or an expiry into the wanted version. */
+static void keep_deletion(const struct later_write *write) {
+  struct undo_document *document = write->document;
+  const struct undo_version wanted = document->wanted, old = write->old;
+  const bool is_expiry = write->step->author == BY_EXPIRY;
   const bool had_wanted_deadline = undo_has_deadline(wanted.expires_ms, old.expires_ms);
   /* The document has expired by a deadline that the mistake has set, so the undo still brings it back. */
-  if (is_expiry && !had_wanted_deadline) return;
+  if (is_expiry && !had_wanted_deadline) {
+    settle_later_fields(write->rules, document, old.body, SETTLE_ALL);
+    return;
+  }
   /* Otherwise it stays deleted. The user is told if a client has deleted a version with the mistake in it. */
   const bool had_mistake = !slice_equal(wanted.body, old.body) || !had_wanted_deadline;
   if (!is_expiry && wanted.body.at != NULL && had_mistake && !document->is_only_filled)
     add_document_conflict(document, "it was deleted since");
   set_wanted(document, NULL);
-}
-
-static void add_repeated_field(void *document, struct slice path, struct slice now, struct slice wanted) {
-  (void)now, (void)wanted;
-  add_conflict(document, "the field ", path, " was set to the same value since (see --revert-repeated)");
-}
-
-/* A PUT does not say which fields its client has meant. If it changes some, it has probably only carried the
- * others along. If it changes nothing, it can only have meant values that it repeats, so they all stay. The
- * versions are valid JSON. */
-static bool repeats_on_purpose(const struct undo_rules *rules, const struct undo_document *document,
-                               struct undo_version old, const struct undo_step *step) {
-  /* A bulk change may be the same mistake once more, and a filling must go with its declaration. */
-  if (!step->intent.is_single || rules->revert_repeated || document->is_only_filled) return false;
-  return old.expires_ms == step->version.expires_ms && fields_are_equal(old.body, step->version.body);
-}
-
-/* Merges a write that is no part of the mistake into the wanted version, which is the document as it would be
- * without the mistake. The write has replaced `old`. Where both differ from `old`, the write wins, and the
- * document gets a conflict. */
-static void keep_write(const struct undo_rules *rules, struct undo_document *document,
-                       struct undo_version old, const struct undo_step *step) {
-  const struct undo_version wanted = document->wanted, new = step->version;
-  document->has_later_write = document->may_lose_write = true;
-  if (new.body.at == NULL) {
-    keep_deletion(document, old, step->author == BY_EXPIRY);
-    return;
-  }
-  /* If the body was the wanted one before the write, or is so after it, nothing in it is left to take
-   * back. */
-  const bool has_mistake = !slice_equal(wanted.body, old.body) && !slice_equal(wanted.body, new.body);
-
-  /* The mistake has created the document, or this write does. There are no fields to merge, so it wins
-   * whole. */
-  if (wanted.body.at == NULL || old.body.at == NULL) {
-    if (has_mistake)
-      add_document_conflict(document, old.body.at == NULL ? "it was created again since"
-                                                          : "it was written again since it was created");
-    if (has_mistake && old.body.at == NULL && !is_by_undo(step->author)) document->is_id_reused = true;
-    set_wanted_step(document, step);
-    return;
-  }
-
-  /* All three versions exist. The deadline and each field that the write has left alone keep their wanted
-   * values. */
-  const uint64_t expires_ms = merge_deadlines(document, old.expires_ms, new.expires_ms);
-  struct bytes merged = {0};
-  bool differs_from_new = false;
-  const bool can_merge = has_mistake && undo_is_json(rules, wanted.body) && undo_is_json(rules, old.body) &&
-                         undo_is_json(rules, new.body);
-  if (can_merge && repeats_on_purpose(rules, document, old, step))
-    fields_compare(new.body, wanted.body, &(struct field_visitor){add_repeated_field, document});
-  else if (can_merge)
-    differs_from_new = fields_merge(wanted.body, old.body, new.body, &merged,
-                                    &(struct field_visitor){add_field_conflict, document});
-  else if (has_mistake)
-    add_document_conflict(document, "it was changed since, and a version of it is not valid JSON");
-  set_wanted_step(document, step);
-  document->wanted.expires_ms = expires_ms;
-  if (differs_from_new) set_wanted_body(document, slice_of_bytes(&merged));
-  bytes_close(&merged);
 }
 
 /* Reports the fields that have their wanted values in `new`, but not in `old`. */
@@ -232,166 +314,148 @@ static void add_set_back(void *argument, struct slice path, struct slice old, st
   if (path.n == 0)
     add_document_conflict(document, "another write has set it back since");
   else
-    add_conflict(document, "another write has set the field ", path, " back since");
+    add_item(&document->conflict, "another write has set the field ", path, " back since");
 }
-
-/* ---- Later patches with notes ---- */
-
-struct later_patch {
-  const struct undo_rules *rules;
-  struct undo_document *document;
-  const struct undo_step *step;
-  struct named_fields named;
-  struct bytes sum; /* the text of the last chosen value, if that is new */
-};
 
 /* Chooses the wanted value of a field that an earlier undo of the mistake has incremented. That is no good
  * write, so the wanted value stays. Then a repeat finds nothing left to subtract. */
-static struct slice choose_beside_undo(struct later_patch *patch, const struct field_versions *field) {
-  struct undo_document *document = patch->document;
+static struct slice choose_beside_undo(struct later_write *write, const struct field_versions *field) {
+  struct undo_document *document = write->document;
   /* This undo would keep a later write, which that one has taken back: its user has asked for that. */
-  if (patch->step->author == BY_MARKED_UNDO && document->conflict != NULL &&
+  if (write->step->author == BY_MARKED_UNDO && document->conflict != NULL &&
       fields_are_equal(field->wanted, field->old))
     return field->new;
-  undo_sums_add(&document->sums, field->pointer, (struct slice){0}, (struct slice){0});
+  later_fields_add(&document->later, field->pointer)->is_incremented = true;
   return fields_are_equal(field->wanted, field->new) ? field->new : field->wanted;
 }
 
-/* Adds a later increment to the field's wanted value, in patch->sum. Returns false if the increment would
+/* Adds a later increment to the field's wanted value, in write->sum. Returns false if the increment would
  * have failed without the mistake. */
-static bool add_increment(struct later_patch *patch, const struct field_versions *field,
+static bool add_increment(struct later_write *write, const struct field_versions *field,
                           const struct noted_field *increment) {
   const struct slice wanted = field->wanted.at != NULL ? field->wanted : increment->from;
   const struct slice old = field->old.at != NULL ? field->old : increment->from;
   struct bytes amount = {0};
-  patch->sum.n = 0;
+  write->sum.n = 0;
   const bool is_added = sum_is_number(wanted) && sum_append_difference(old, field->new, &amount) &&
-                        json_numbers_add(wanted, slice_of_bytes(&amount), &patch->sum);
-  if (is_added) undo_sums_add(&patch->document->sums, field->pointer, increment->min, increment->max);
+                        json_numbers_add(wanted, slice_of_bytes(&amount), &write->sum);
   bytes_close(&amount);
-  return is_added;
+  if (!is_added) return false;
+
+  struct later_field *sum = later_fields_add(&write->document->later, field->pointer);
+  sum->is_incremented = true;
+  later_field_narrow(sum, increment->min, increment->max);
+  /* The wanted value has had all other increments too, so only the opposite of the mistake leads to it. */
+  sum->may_be_corrected |= fields_are_equal(wanted, field->new);
+  return true;
 }
 
-/* Chooses the wanted value of a field that the patch has set, and that had the mistaken value before and
- * after it. */
-static struct slice choose_repeated(struct later_patch *patch, const struct field_versions *field) {
-  /* A bulk change may be the same mistake once more. */
-  if (!patch->step->intent.is_single || patch->rules->revert_repeated) {
-    patch->document->may_lose_write = true;
-    return field->wanted;
-  }
-  add_repeated_field(patch->document, field->path, field->new, field->wanted);
-  return field->new;
-}
-
-/* Returns what the patch has done to the field. The notes say nothing about a value that an undo has put in
- * the place of the patch's own (timeline.h). */
-static enum field_use use_of_field(const struct later_patch *patch, const struct field_versions *field,
+/* Returns what the write may have done to the field. */
+static enum field_use use_of_field(const struct later_write *write, const struct field_versions *field,
                                    struct noted_field *increment) {
-  const enum field_use use = named_fields_find(&patch->named, field->pointer, increment);
-  const struct slice written = store_record_body(patch->step->record);
-  const bool is_rewritten = use != FIELD_UNNAMED && written.at != patch->step->version.body.at &&
-                            !fields_are_equal(fields_find(written, field->pointer), field->new);
-  return is_rewritten ? FIELD_UNNAMED : use;
+  const enum field_use use =
+      may_mean_all_fields(write) ? FIELD_SET : named_fields_find(&write->named, field->pointer, increment);
+  const struct slice written = undo_version_of(write->step->record).body;
+  if (use == FIELD_UNNAMED || written.at == write->step->version.body.at) return use;
+
+  /* The write cannot have meant a value that an undo has put in the place of its own (timeline.h). */
+  const bool is_own_value = written.at != NULL && undo_is_json(write->rules, written) &&
+                            fields_are_equal(fields_find(written, field->pointer), field->new);
+  return is_own_value ? use : FIELD_UNNAMED;
 }
 
-static struct slice choose_after_patch(void *argument, const struct field_versions *field) {
-  struct later_patch *patch = argument;
+static struct slice choose_after_write(void *argument, const struct field_versions *field) {
+  struct later_write *write = argument;
+  struct undo_document *document = write->document;
   struct noted_field increment;
-  const enum field_use use = use_of_field(patch, field, &increment);
-  const enum undo_relation relation = patch->step->intent.relation;
+  const enum field_use use = use_of_field(write, field, &increment);
+  const enum undo_relation relation = write->step->intent.relation;
   const bool is_changed = !fields_are_equal(field->old, field->new);
   if (use == FIELD_INCREMENTED && is_changed && relation == RELATION_WITHIN)
-    return choose_beside_undo(patch, field);
+    return choose_beside_undo(write, field);
   if (use == FIELD_INCREMENTED && is_changed && relation == RELATION_UNCLEAR) {
-    add_conflict(patch->document, "another undo may have taken the mistake out of the field ", field->path,
-                 "");
+    add_item(&document->conflict, "another undo may have taken the mistake out of the field ", field->path,
+             "");
     return field->new;
   }
 
   if (fields_are_equal(field->wanted, field->old)) return field->new; /* the mistake is not in this field */
-  if (use == FIELD_INCREMENTED && add_increment(patch, field, &increment))
-    return fields_are_equal(slice_of_bytes(&patch->sum), field->new) ? field->new
-                                                                     : slice_of_bytes(&patch->sum);
-  if (!is_changed) return use == FIELD_UNNAMED ? field->wanted : choose_repeated(patch, field);
+  if (use == FIELD_INCREMENTED && add_increment(write, field, &increment))
+    return fields_are_equal(slice_of_bytes(&write->sum), field->new) ? field->new
+                                                                     : slice_of_bytes(&write->sum);
+  if (!is_changed) {
+    const bool may_be_meant = use != FIELD_UNNAMED && !write->step->intent.is_taken_back;
+    if (may_be_meant) later_fields_add(&document->later, field->pointer)->is_repeated = true;
+    return field->wanted;
+  }
 
-  /* The patch has changed the value, and wins like any other write. */
-  if (fields_are_equal(field->wanted, field->new))
-    add_set_back(patch->document, field->path, field->old, field->new);
-  else
-    add_field_conflict(patch->document, field->path, field->wanted, field->new);
+  /* The write has changed the value, and wins. */
+  if (!fields_are_equal(field->wanted, field->new))
+    add_field_conflict(document, field->path, " was changed since");
+  else if (write->may_compute)
+    add_set_back(document, field->path, field->old, field->new);
   return field->new;
 }
 
-/* Does keep_write() for a patch with notes. Returns false if it is none, or if a version has no fields. */
-static bool keep_patch(const struct undo_rules *rules, struct undo_document *document,
-                       struct undo_version old, const struct undo_step *step) {
-  const struct slice wanted = document->wanted.body, new = step->version.body;
-  if (step->intent.notes.at == NULL || wanted.at == NULL || old.body.at == NULL || new.at == NULL)
-    return false;
-  const bool may_differ = !slice_equal(wanted, old.body) || step->intent.relation != RELATION_NONE;
-  if (may_differ &&
-      !(undo_is_json(rules, wanted) && undo_is_json(rules, old.body) && undo_is_json(rules, new)))
-    return false;
+/* Merges a write for which all three versions exist, field by field. */
+static void keep_fields(struct later_write *write) {
+  const struct undo_rules *rules = write->rules;
+  struct undo_document *document = write->document;
+  const struct undo_step *step = write->step;
+  const struct slice wanted = document->wanted.body, old = write->old.body, new = step->version.body;
+  const uint64_t expires_ms = merge_deadlines(write);
 
+  /* If the body was the wanted one before the write, nothing in it is left to take back. Only the increment
+   * of an undo can bring the mistake back. */
+  const bool had_mistake = !slice_equal(wanted, old);
+  const bool can_merge = (had_mistake || step->intent.relation != RELATION_NONE) &&
+                         undo_is_json(rules, wanted) && undo_is_json(rules, old) && undo_is_json(rules, new);
   struct bytes merged = {0};
   bool differs_from_new = false;
-  if (may_differ) {
-    struct later_patch patch = {rules, document, step,
-                                .named = named_fields_read(rules, step->record, step->intent.notes)};
+  if (can_merge) {
+    if (step->record != NULL) write->named = named_fields_read(rules, step->record, step->intent.notes);
     differs_from_new =
-        fields_choose(wanted, old.body, new, &merged, &(struct field_chooser){choose_after_patch, &patch});
-    named_fields_close(&patch.named);
-    bytes_close(&patch.sum);
+        fields_choose(wanted, old, new, &merged, &(struct field_chooser){choose_after_write, write});
+    named_fields_close(&write->named);
+    bytes_close(&write->sum);
+  } else if (had_mistake && !slice_equal(wanted, new)) {
+    add_document_conflict(document, "it was changed since, and a version of it is not valid JSON");
   }
 
-  const uint64_t expires_ms = merge_deadlines(document, old.expires_ms, step->version.expires_ms);
-  document->has_later_write = true;
   set_wanted_step(document, step);
   document->wanted.expires_ms = expires_ms;
   if (differs_from_new) set_wanted_body(document, slice_of_bytes(&merged));
   bytes_close(&merged);
-  return true;
 }
 
-struct sums_check {
-  struct undo_document *document;
-  bool has_increment; /* a sum is left to change */
-};
-
-static struct slice choose_within_limits(void *argument, const struct field_versions *field) {
-  struct sums_check *check = argument;
-  const struct undo_sum *sum = undo_sums_find(check->document->sums, field->pointer);
-  if (sum == NULL || !sum_is_number(field->wanted) || !sum_is_number(field->new)) return field->wanted;
-  if (fields_are_equal(field->wanted, field->new)) return field->new;
-  if (undo_sum_allows(sum, field->wanted)) {
-    check->has_increment = true;
-    return field->wanted;
+/* Merges a later write into the wanted version, which is the document as it would be without the mistake.
+ * Where both differ from the version that the write has replaced, the write wins, and the document gets a
+ * conflict. */
+static void keep_write(struct later_write *write) {
+  struct undo_document *document = write->document;
+  const struct slice wanted = document->wanted.body, old = write->old.body, new = write->step->version.body;
+  document->has_later_write = true;
+  if (wanted.at != NULL && old.at != NULL && new.at != NULL) {
+    keep_fields(write);
+    return;
   }
-  add_conflict(check->document, "the field ", field->path,
-               " was incremented since, and would pass the min or max of that increment");
-  return field->new;
-}
 
-/* Leaves each sum as it is whose wanted value is beyond the limits of its increments. Afterwards the document
- * has sums only if the undo increments one. */
-static void check_sums(const struct undo_rules *rules, struct undo_document *document) {
-  const struct slice wanted = document->wanted.body, now = undo_version_of(document->current).body;
-  struct sums_check check = {.document = document};
-  struct bytes text = {0};
-  if (document->sums == NULL) return;
-  if (wanted.at != NULL && now.at != NULL && undo_is_json(rules, wanted) && undo_is_json(rules, now)) {
-    const bool differs =
-        fields_choose(wanted, now, now, &text, &(struct field_chooser){choose_within_limits, &check});
-    set_wanted_body(document, differs ? slice_of_bytes(&text) : now);
+  if (write->may_compute)
+    find_set_back(write->rules, document, old, new, &(struct field_visitor){add_set_back, document});
+  if (new.at == NULL) {
+    keep_deletion(write);
+    return;
   }
-  bytes_close(&text);
-  if (check.has_increment) return;
-  undo_sums_free(document->sums);
-  document->sums = NULL;
-}
 
-/* ---- All later writes ---- */
+  /* The mistake has created the document, or this write does. There are no fields to merge, so it wins
+   * whole. */
+  if (!slice_equal(wanted, old) && !slice_equal(wanted, new)) {
+    add_document_conflict(document, old.at == NULL ? "it was created again since"
+                                                   : "it was written again since it was created");
+    if (old.at == NULL && !is_by_undo(write->step->author)) document->is_id_reused = true;
+  }
+  set_wanted_step(document, write->step);
+}
 
 /* Merges a later filling into the wanted version. Its default must not replace a value that comes back. */
 static void keep_filling(struct undo_document *document, struct undo_version old,
@@ -401,7 +465,7 @@ static void keep_filling(struct undo_document *document, struct undo_version old
   struct bytes merged = {0};
   if (slice_equal(wanted.body, old.body))
     set_wanted_body(document, new.body);
-  else if (fields_merge(new.body, old.body, wanted.body, &merged, NULL))
+  else if (fields_merge(new.body, old.body, wanted.body, &merged))
     set_wanted_body(document, slice_of_bytes(&merged));
   bytes_close(&merged);
 }
@@ -410,20 +474,24 @@ static void keep_filling(struct undo_document *document, struct undo_version old
  * are skipped, and that takes them back. */
 static void merge_step(const struct undo_rules *rules, struct undo_document *document,
                        struct undo_version old, const struct undo_step *step) {
-  if (is_by_mistake(step->author)) return;
+  /* The mistake may overwrite a value that a write in between has repeated, so that is settled first. A sum
+   * can wait while the document exists: an undo's own patch may have subtracted from it already. */
+  if (is_by_mistake(step->author)) {
+    settle_later_fields(rules, document, old.body,
+                        step->version.body.at == NULL ? SETTLE_ALL : SETTLE_REPEATED);
+    return;
+  }
   if (step->author == BY_FILLING) {
     keep_filling(document, old, step);
     return;
   }
-  if (keep_patch(rules, document, old, step)) return;
 
   /* A write that computes from stored values may reach an old value by chance, which is a conflict. An expiry
    * computes nothing. Neither does an import or restore, but it may have corrected only one part of a
    * transaction. */
-  if (step->author != BY_EXPIRY && (step->author != BY_LOAD || document->transaction != 0))
-    find_set_back(rules, document, old.body, step->version.body,
-                  &(struct field_visitor){add_set_back, document});
-  keep_write(rules, document, old, step);
+  const bool may_compute =
+      step->author != BY_EXPIRY && (step->author != BY_LOAD || document->transaction != 0);
+  keep_write(&(struct later_write){rules, document, old, step, .may_compute = may_compute});
 }
 
 /* ---- Earlier undos ---- */
@@ -433,8 +501,9 @@ static void note_field(void *is_found, struct slice path, struct slice from, str
   *(bool *)is_found = true;
 }
 
-static struct slice choose_wanted_sum(void *sums, const struct field_versions *field) {
-  return undo_sums_find(sums, field->pointer) != NULL ? field->wanted : field->new;
+static struct slice choose_wanted_sum(void *fields, const struct field_versions *field) {
+  const struct later_field *later = later_fields_find(fields, field->pointer);
+  return later != NULL && later->is_incremented ? field->wanted : field->new;
 }
 
 /* The mistake may be an undo whose old values a cancelled write has had too. If this undo wrote them, later
@@ -447,9 +516,9 @@ static void keep_if_ambiguous(const struct undo_rules *rules, struct undo_docume
 
   /* The undo increments a sum, from which later ones conclude nothing. So it counts as reverted already. */
   struct bytes text = {0};
-  if (document->sums != NULL && wanted.at != NULL && now.at != NULL && undo_is_json(rules, wanted) &&
+  if (document->later != NULL && wanted.at != NULL && now.at != NULL && undo_is_json(rules, wanted) &&
       undo_is_json(rules, now) &&
-      fields_choose(wanted, now, now, &text, &(struct field_chooser){choose_wanted_sum, document->sums}))
+      fields_choose(wanted, now, now, &text, &(struct field_chooser){choose_wanted_sum, document->later}))
     now = slice_of_bytes(&text);
 
   for (const struct undo_step *step = timeline->steps.at; step < timeline->steps.at + timeline->steps.n;
@@ -485,8 +554,11 @@ static void merge_timeline(const struct undo_rules *rules, struct undo_document 
    * older write back, which then conflicts like any later write. */
   const struct undo_step *steps = timeline->steps.at, *before_mistake = &steps[0], *mistake = &steps[1];
   if (document->first_author == BY_MISTAKEN_UNDO &&
-      !undo_is_same_version(rules, document->wanted, before_mistake->version))
-    keep_write(rules, document, undo_version_of(mistake->record), before_mistake);
+      !undo_is_same_version(rules, document->wanted, before_mistake->version)) {
+    struct undo_step returned = *before_mistake;
+    returned.intent = intent_without_fields();
+    keep_write(&(struct later_write){rules, document, undo_version_of(mistake->record), .step = &returned});
+  }
   set_wanted_step(document, before_mistake);
 
   for (size_t i = 1; i < timeline->steps.n; i++) {
@@ -570,7 +642,8 @@ void undo_document_follow_filling(const struct undo_rules *rules, struct undo_do
   }
   /* An unfinished table was replaced by one with other defaults. The values that were stored must stay. */
   store_record_unref(record);
-  undo_document_follow(rules, document, change->record, BY_LOAD, NULL, change->revision, last_undo);
+  const struct undo_intent intent = intent_without_fields();
+  undo_document_follow(rules, document, change->record, BY_LOAD, &intent, change->revision, last_undo);
 }
 
 /* Makes the wanted version the one to write: without outdated defaults, and perhaps with its old time. */
@@ -605,7 +678,7 @@ static void accept_own_patch(const struct undo_rules *rules, struct undo_documen
 
 void undo_document_finish(const struct undo_rules *rules, struct undo_document *document) {
   merge_timeline(rules, document);
-  check_sums(rules, document);
+  settle_later_fields(rules, document, undo_version_of(document->current).body, SETTLE_ALL);
   accept_own_patch(rules, document);
   adapt_wanted(rules, document);
   accept_own_patch(rules, document);
@@ -617,7 +690,8 @@ void undo_document_free(struct undo_document *document) {
   store_record_unref(document->source);
   free(document->merged);
   free(document->conflict);
-  undo_sums_free(document->sums);
+  free(document->subtractions);
+  later_fields_free(document->later);
   close_timeline(document);
   free(document);
 }

@@ -5,8 +5,12 @@
  * version alone would miss a field that was changed and changed back. A write and its undo cancel out
  * (timeline.h), so the writes are merged only once the document's last undo is known.
  *
- * A patch with notes tells more. A field that it sets to the mistaken value stays, and an increment is added
- * to the wanted value (sums.h). A PUT keeps the mistaken values only if it changes nothing. */
+ * The undo changes a field only if no later write may have meant its value. A write leaves a field to the
+ * undo only if its notes show that it has not set it, so a write without notes may have meant every field.
+ * Fillings and expiry mean none.
+ *
+ * A field that was repeated or incremented still has the mistake in it, and an option may take that out. So
+ * the wanted version follows such a field too (later_fields.h), and the options decide at the end. */
 #ifndef CORACLE_CMD_UNDO_DOCUMENT_H
 #define CORACLE_CMD_UNDO_DOCUMENT_H
 
@@ -25,19 +29,20 @@ struct undo_document {
   uint64_t revision;              /* of the last write */
   char *merged;                   /* the wanted body if no version has it; owned */
   char *conflict;                 /* why a part of the mistake stays, or NULL; owned */
-  struct undo_sums *sums;         /* owned, or NULL */
+  char *subtractions;             /* those that the undo makes, in words; owned, or NULL */
+  struct later_fields *later;     /* owned, or NULL; once finished, only the sums to subtract from */
   bool is_selected;               /* --where matches it */
   enum undo_author first_author;
   uint8_t writes_n; /* it stops at 2 */
   bool has_later_write;
-  bool may_lose_write;  /* a later write may have set a value on purpose that the undo takes back */
-  bool is_patched;      /* it has had a patch that is_own */
-  bool is_only_filled;  /* the mistake's only writes of it are fillings */
-  bool has_lost_values; /* such a filling has deleted values, which no later write can have meant */
-  bool is_id_reused;    /* a client has created it again with other content */
-  bool is_current_copy; /* `current` is not the record of the replay's store */
-  bool is_all_in_bulk;  /* only bulk changes of the range have written it, and those take no lock */
-  bool omits_defaults;  /* as in struct undo_write */
+  bool keeps_repeated;   /* a field stays for lack of --revert-repeated */
+  bool may_be_corrected; /* as in struct later_field, for a sum that still has the mistake in it */
+  bool is_patched;       /* it has had a patch that is_own */
+  bool is_only_filled;   /* the mistake's only writes of it are fillings */
+  bool is_id_reused;     /* a client has created it again with other content */
+  bool is_current_copy;  /* `current` is not the record of the replay's store */
+  bool is_all_in_bulk;   /* only bulk changes of the range have written it, and those take no lock */
+  bool omits_defaults;   /* as in struct undo_write */
 };
 
 /* Takes the mistake's first write of a document. The undo wants the version before it. */

@@ -24,6 +24,17 @@ struct undone_writes undone_writes_of(const struct mistake *mistake) {
   return (struct undone_writes){mistake->to, mistake->until, .choice = choice_of(mistake)};
 }
 
+#define COUNTED_ALL_DOCUMENTS (UINT64_C(1) << 62)
+
+uint64_t undone_make_counted(uint64_t revision, bool has_all_documents) {
+  return has_all_documents ? COUNTED_ALL_DOCUMENTS | smaller_of(revision, COUNTED_ALL_DOCUMENTS - 1)
+                           : revision;
+}
+
+uint64_t undone_counted_revision(struct undone_writes undone) {
+  return undone.counted & (COUNTED_ALL_DOCUMENTS - 1);
+}
+
 static bool is_one_change(struct undone_writes writes) {
   return writes.choice == CHOICE_ONE_ENTRY || writes.choice >= CHANGE_ID_MIN;
 }
@@ -78,6 +89,29 @@ enum undo_relation earlier_undos_follow(struct earlier_undos *undos, const struc
   return undo.relation;
 }
 
+void earlier_undos_find_taken_back(struct earlier_undos *undos, const struct past_undos *past) {
+  const struct past_undo_entries *all = past->entries.at;
+  for (size_t i = 0; i < past->entries.n; i++) {
+    if (all[i].undone.counted / COUNTED_ALL_DOCUMENTS != 1) continue;
+
+    /* If an undo may have been taken back itself, the writes that it names count again. */
+    const struct undone_writes own = {all[i].since, all[i].until, .choice = all[i].change};
+    bool stands = !may_share_writes(own, undos->mistake);
+    for (size_t k = i + 1; stands && k < past->entries.n; k++) stands = !may_share_writes(own, all[k].undone);
+    if (stands) *ARRAY_PUSH(undos->taken_back) = all[i].undone;
+  }
+}
+
+bool earlier_undos_have_taken_back(const struct earlier_undos *undos, const struct past_change *change) {
+  for (size_t i = 0; i < undos->taken_back.n; i++) {
+    const struct undone_writes undone = undos->taken_back.at[i];
+    const bool is_chosen = undone.choice <= CHOICE_ONE_ENTRY || undone.choice == change->origin.change;
+    if (is_chosen && change->revision > undone.since && change->revision <= undone.until) return true;
+  }
+  return false;
+}
+
 void earlier_undos_close(struct earlier_undos *undos) {
+  ARRAY_CLOSE(undos->taken_back);
   ARRAY_CLOSE(undos->all);
 }

@@ -140,8 +140,7 @@ static void compare_values(struct slice from, struct slice to, struct bytes *pat
 struct merge {
   struct bytes path, pointer; /* of the current value */
   struct bytes *out;
-  const struct field_visitor *conflicts; /* or NULL */
-  const struct field_chooser *chooser;   /* if not NULL, it decides in place of choose_value() */
+  const struct field_chooser *chooser; /* if not NULL, it decides in place of choose_value() */
 };
 
 static bool merge_values(struct merge *, const struct slice values[VERSIONS_MAX]);
@@ -176,14 +175,11 @@ static bool merge_objects(struct merge *merge, const struct slice objects[VERSIO
   return false;
 }
 
-static struct slice choose_value(const struct field_versions *field, const struct field_visitor *conflicts) {
+static struct slice choose_value(const struct field_versions *field) {
   /* The undo changes nothing here, or the write has made the same change. */
   if (are_equal(field->wanted, field->old) || are_equal(field->wanted, field->new)) return field->new;
-  /* Only the undo changes the value. */
-  if (are_equal(field->old, field->new)) return field->wanted;
-  /* Both change it, in different ways. The later write wins, since an undo must lose no good write. */
-  if (conflicts != NULL) conflicts->field(conflicts->argument, field->path, field->wanted, field->new);
-  return field->new;
+  /* If both change the value, the later write wins, since an undo must lose no good write. */
+  return are_equal(field->old, field->new) ? field->wanted : field->new;
 }
 
 /* Merges three versions of one JSON value: the undo would turn `old` into `wanted`, and a later write has
@@ -199,7 +195,7 @@ static bool merge_values(struct merge *merge, const struct slice values[VERSIONS
     if (is_object(field.wanted) && is_object(field.old) && is_object(field.new))
       return merge_objects(merge, values);
     value = merge->chooser != NULL ? merge->chooser->choose(merge->chooser->argument, &field)
-                                   : choose_value(&field, merge->conflicts);
+                                   : choose_value(&field);
   }
   bytes_append_slice(merge->out, value);
   return !slice_equal(value, field.new);
@@ -266,9 +262,8 @@ void fields_compare(struct slice from, struct slice to, const struct field_visit
   bytes_close(&path);
 }
 
-bool fields_merge(struct slice wanted, struct slice old, struct slice new, struct bytes *out,
-                  const struct field_visitor *conflicts) {
-  return merge_documents((struct merge){.out = out, .conflicts = conflicts}, wanted, old, new);
+bool fields_merge(struct slice wanted, struct slice old, struct slice new, struct bytes *out) {
+  return merge_documents((struct merge){.out = out}, wanted, old, new);
 }
 
 bool fields_choose(struct slice wanted, struct slice old, struct slice new, struct bytes *out,
@@ -311,9 +306,9 @@ static void append_operation(const char *op, const struct bytes *pointer, struct
 }
 
 /* Returns false if the field is no sum, or if one of the values is no number. */
-static bool append_increment(struct slice from, struct slice to, const struct undo_sums *sums,
+static bool append_increment(struct slice from, struct slice to, const struct later_fields *sums,
                              const struct bytes *pointer, struct bytes *out) {
-  const struct undo_sum *sum = undo_sums_find(sums, slice_of_bytes(pointer));
+  const struct later_field *sum = later_fields_find(sums, slice_of_bytes(pointer));
   struct bytes difference = {0}, limits = {0};
   const bool is_sum = sum != NULL && sum_append_difference(from, to, &difference);
   if (is_sum) {
@@ -327,7 +322,7 @@ static bool append_increment(struct slice from, struct slice to, const struct un
 }
 
 /* Appends the operations for one value. `pointer` leads to it, and is overwritten for its fields. */
-static void append_operations(struct slice from, struct slice to, const struct undo_sums *sums,
+static void append_operations(struct slice from, struct slice to, const struct later_fields *sums,
                               struct bytes *pointer, struct bytes *out) {
   if (slice_equal(from, to)) return;
   if (is_object(from) && is_object(to)) {
@@ -353,7 +348,7 @@ static void append_operations(struct slice from, struct slice to, const struct u
   append_operation(to.at != NULL ? "add" : "remove", pointer, to, "", out);
 }
 
-void fields_append_patch(struct slice from, struct slice to, const struct undo_sums *sums,
+void fields_append_patch(struct slice from, struct slice to, const struct later_fields *sums,
                          struct bytes *out) {
   assert(is_object(json_trim(from)) && is_object(json_trim(to)));
   struct bytes pointer = {0};

@@ -6,7 +6,7 @@
 #ifndef CORACLE_CMD_UNDO_FIELDS_H
 #define CORACLE_CMD_UNDO_FIELDS_H
 
-#include "cmd/undo/sums.h"
+#include "cmd/undo/later_fields.h"
 
 /* `path` is like a.b, and empty for the whole document. A missing value has at == NULL. */
 struct field_visitor {
@@ -30,10 +30,8 @@ void fields_find_set_back(struct slice wanted, struct slice old, struct slice ne
 void fields_compare(struct slice from, struct slice to, const struct field_visitor *);
 
 /* Appends `wanted` with the changes that lead from `old` to `new`. Where `wanted` has a third value, that of
- * `new` wins, and `conflicts` is told, unless it is NULL. Returns false if the result has the same meaning as
- * `new`. */
-bool fields_merge(struct slice wanted, struct slice old, struct slice new, struct bytes *out,
-                  const struct field_visitor *conflicts);
+ * `new` wins. Returns false if the result has the same meaning as `new`. */
+bool fields_merge(struct slice wanted, struct slice old, struct slice new, struct bytes *out);
 
 /* One field in the three versions of a merge. */
 struct field_versions {
@@ -58,7 +56,8 @@ struct slice fields_find(struct slice document, struct slice pointer);
 /* Appends a JSON patch that turns the object `from` into the object `to`. It fails on any document in which
  * one of the fields that it changes is not as in `from`. All other fields may have any value, and keep it.
  * A sum only gets the difference added, within its limits. `sums` may be NULL. */
-void fields_append_patch(struct slice from, struct slice to, const struct undo_sums *sums, struct bytes *out);
+void fields_append_patch(struct slice from, struct slice to, const struct later_fields *sums,
+                         struct bytes *out);
 
 /* Appends `document` without the fields, at any depth, that neither `one` nor `other` has. A field that only
  * `other` has stays whole. All other bytes stay. The three texts have passed json_check(). */

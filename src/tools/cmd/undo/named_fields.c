@@ -1,6 +1,6 @@
 #include "cmd/undo/named_fields.h"
 
-#include "cmd/undo/sums.h"
+#include "cmd/undo/later_fields.h"
 #include "json/paths.h"
 
 static int compare_fields(const void *one, const void *other) {

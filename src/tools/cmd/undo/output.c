@@ -31,8 +31,8 @@ static const struct {
     [UNDO_LATER_WRITES] = {"later_writes", "These later writes stay"},
     [UNDO_KEPT_TRANSACTIONS] = {"kept_transactions",
                                 "These stay with the rest of their transaction; see --split-transactions"},
-    [UNDO_WRITTEN_AGAIN] =
-        {"written_again", "These are reverted, though a later write may have set the same value on purpose"},
+    [UNDO_SUBTRACTIONS] = {"subtractions", "The mistake is subtracted from these"},
+    [UNDO_MAYBE_CORRECTED] = {"maybe_corrected", "These may have been corrected already"},
     [UNDO_KEPT_EXPIRING] = {"kept_expiring", "These stay, since they may be locks; see --include-expiring"},
     [UNDO_CUT_TIMES] = {"cut_times", "These get old times that the table has cut since. To keep the digits, "
                                      "first undo that change of the table"},
@@ -136,33 +136,12 @@ static size_t count_shown(const struct undo *undo, const struct undo_notes *note
 
 /* Appends a list of documents that the user should look at, with their reasons. Without --diff, it shows only
  * its first documents. */
-static void append_notes(const struct undo *undo, enum undo_list list, const struct undo_notes *notes,
-                         struct bytes *out) {
+static void append_list(const struct undo *undo, enum undo_list list, struct bytes *out) {
+  const struct undo_notes *notes = &undo->plan.lists[list];
   const size_t shown_n = count_shown(undo, notes);
   if (notes->n > 0) bytes_printf(out, "%s:\n", LISTS[list].heading);
   for (size_t i = 0; i < shown_n; i++) append_reason(undo, notes->all[i].name, notes->all[i].reason, out);
   if (notes->n > shown_n) bytes_printf(out, "  and %s more; --diff names all\n", GROUPED(notes->n - shown_n));
-}
-
-static void append_list(const struct undo *undo, enum undo_list list, struct bytes *out) {
-  append_notes(undo, list, &undo->plan.lists[list], out);
-}
-
-/* Returns the reverted documents that were written again, and that the present plan does not list: the busy
- * ones, and those of earlier counts. `with_planned` adds the plan's own. The caller frees `all`. */
-static struct undo_notes list_written_again(const struct undo *undo, bool with_planned) {
-  const struct undo_notes *planned = &undo->plan.lists[UNDO_WRITTEN_AGAIN];
-  struct undo_notes notes = {0};
-  for (size_t i = 0; with_planned && i < planned->n; i++)
-    *ARRAY_APPEND(notes.all, notes.n, notes.capacity) = planned->all[i];
-  for (size_t i = 0; i < undo->report.written_again.n; i++) {
-    const struct undo_name name = undo_name_of(undo->report.written_again.at[i]);
-    if (!undo_plan_lists(&undo->plan, UNDO_WRITTEN_AGAIN, name))
-      *ARRAY_APPEND(notes.all, notes.n, notes.capacity) =
-          (struct undo_note){name, "it was written again since"};
-  }
-  if (notes.n > 0) qsort(notes.all, notes.n, sizeof *notes.all, undo_compare_notes);
-  return notes;
 }
 
 static void append_lines(const char *heading, const struct bytes *lines, struct bytes *out) {
@@ -281,6 +260,12 @@ static void append_neighbours(const struct undo *undo, struct bytes *out) {
 /* Appends the warnings below the plan's counts: each is a way in which the undo may do more or less than the
  * user expects. */
 static void append_remarks(const struct undo *undo, struct bytes *out) {
+  const size_t corrected_n = undo->plan.lists[UNDO_MAYBE_CORRECTED].n;
+  if (corrected_n > 0)
+    bytes_printf(out,
+                 "Warning: --subtract may correct %s document%s a second time. To leave them out, add "
+                 "--where id:notIn=ID,ID.\n",
+                 GROUPED(corrected_n), corrected_n == 1 ? "" : "s");
   if (replaces_timestamps(undo))
     bytes_append_string(out, "This replaces the table's \"updated\" timestamps with the current time. "
                              "--keep-timestamps keeps them.\n");
@@ -403,9 +388,6 @@ void undo_append_report(const struct undo *undo, struct bytes *out) {
                GROUPED(first_n > last_n ? first_n : last_n));
   if (undo->is_recounted && undo->plan.counts[UNDO_KEEP_LATER] > undo->first_counts[UNDO_KEEP_LATER])
     append_list(undo, UNDO_LATER_WRITES, out);
-  const struct undo_notes written_again = list_written_again(undo, !undo->is_plan_shown);
-  append_notes(undo, UNDO_WRITTEN_AGAIN, &written_again, out);
-  free(written_again.all);
   if (counts[UNDO_TOO_LATE] > 0)
     bytes_printf(out, "Expired meanwhile: %s.\n", GROUPED(counts[UNDO_TOO_LATE]));
   if (failures_n > 0) bytes_printf(out, "Left as they are: %s.\n", GROUPED(failures_n));
@@ -424,6 +406,20 @@ void undo_append_declarations_report(const struct undo *undo, struct bytes *out)
   if (d->failures.n == 0) bytes_append_string(out, "The declarations are taken back.\n");
   append_lines("The cluster has refused these declarations", &d->failures, out);
   append_lines("Check these documents", &d->warnings, out);
+}
+
+void undo_append_written_documents(const struct undo *undo, struct bytes *out) {
+  static const char *const verbs[] = {
+      [UNDO_RESTORE] = "Restored", [UNDO_REVERT] = "Reverted", [UNDO_DELETE] = "Deleted"};
+  for (size_t action = 0; action <= UNDO_DELETE; action++) {
+    const struct undo_written *written = &undo->report.written[action];
+    if (written->n == 0) continue;
+    bytes_printf(out, "%s ", verbs[action]);
+    bytes_append_slice(out, slice_of_bytes(&written->examples));
+    if (written->n > UNDO_EXAMPLES_MAX)
+      bytes_printf(out, " and %s more", GROUPED(written->n - UNDO_EXAMPLES_MAX));
+    bytes_append_string(out, "\n");
+  }
 }
 
 /* Appends the lines as an array of strings without their indentation, unless there are none. */
@@ -492,6 +488,18 @@ static void append_json_orphans(const struct undo *undo, struct bytes *out) {
   bytes_append_string(out, "]}");
 }
 
+static void append_json_offers(const struct undo *undo, struct bytes *out) {
+  static const char *const names[UNDO_OFFERS_N] = {
+      [UNDO_OFFER_REPEATED] = "revert_repeated", [UNDO_OFFER_SUBTRACT] = "subtract"};
+  struct bytes command = {0};
+  for (enum undo_offer offer = 0; offer < UNDO_OFFERS_N; offer++) {
+    command.n = 0;
+    if (undo_append_offered_command(undo, offer, &command))
+      field_string(out, names[offer], slice_of_bytes(&command));
+  }
+  bytes_close(&command);
+}
+
 static void append_json_version(const struct undo *undo, const char *name, struct undo_version version,
                                 struct bytes *out) {
   if (version.body.at == NULL) return;
@@ -553,14 +561,12 @@ void undo_print_json(const struct undo *undo) {
   for (size_t i = 0; i < undo->report.failures_n; i++)
     append_json_reason(undo, undo->report.failures[i].name, undo->report.failures[i].reason, &out);
   bytes_append_string(&out, "]");
-  const struct undo_notes unplanned = list_written_again(undo, false);
   for (size_t list = 0; list < UNDO_LISTS_N; list++) {
     field_open_nested(&out, LISTS[list].field, "[");
     append_json_notes(undo, &undo->plan.lists[list], &out);
-    if (list == UNDO_WRITTEN_AGAIN) append_json_notes(undo, &unplanned, &out);
     bytes_append_string(&out, "]");
   }
-  free(unplanned.all);
+  append_json_offers(undo, &out);
   field_bool(&out, "splits_transactions", undo->plan.split_revision != 0);
   field_bool(&out, "in_parts", undo->in_parts_n > 0);
   field_bool(&out, "may_miss_writes", may_miss_writes(undo));

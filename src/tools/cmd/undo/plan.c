@@ -84,16 +84,6 @@ enum undo_action undo_choose_action(const struct undo_write *write, const struct
   return has_version ? UNDO_REVERT : UNDO_DELETE;
 }
 
-int undo_compare_notes(const void *a, const void *b) {
-  return undo_compare_names(&((const struct undo_note *)a)->name, &((const struct undo_note *)b)->name);
-}
-
-bool undo_plan_lists(const struct undo_plan *plan, enum undo_list list, struct undo_name name) {
-  const struct undo_notes *notes = &plan->lists[list];
-  const struct undo_note note = {.name = name};
-  return notes->n > 0 && bsearch(&note, notes->all, notes->n, sizeof note, undo_compare_notes) != NULL;
-}
-
 void undo_plan_note(struct undo_plan *plan, enum undo_list list, struct undo_note note) {
   struct undo_notes *notes = &plan->lists[list];
   *ARRAY_APPEND(notes->all, notes->n, notes->capacity) = note;

@@ -12,12 +12,14 @@
 #include "json/text.h"
 
 struct evaluator;
-struct undo_sums;
+struct later_fields;
 
 /* The user's choices. */
 struct undo_rules {
   bool keep_changed, delete_new, include_expiring, split_transactions, keep_timestamps, keep_defaults,
       revert_repeated;
+  const char *subtract;          /* the paths of fields, with commas between them; or NULL */
+  struct bytes *unnamed_sums;    /* likewise: it gets those that stay for lack of `subtract`; or NULL */
   struct evaluator *where;       /* NULL selects all documents */
   struct bytes *ambiguity;       /* with `where`: it gets the reason if a document matches by accident */
   uint8_t seed[JSON_SEED_BYTES]; /* random, for json_check() */
@@ -77,18 +79,18 @@ struct undo_group {
 
 struct undo_write {
   struct undo_name name;
-  struct undo_group *group;       /* NULL if the write is independent; not owned */
-  struct undo_version wanted;     /* the version to write */
-  const struct store_record *now; /* the version that was counted; NULL if there is none */
-  const struct undo_group *cycle; /* the writes that must be one request with it (sequence.h), or NULL */
-  const struct undo_sums *sums;   /* the fields to increment, or NULL; not owned */
-  uint32_t first_need;            /* as `next` in struct undo_need */
-  enum undo_state state;          /* for the writer */
-  bool is_written;                /* likewise */
-  bool is_rejected;               /* likewise: the document is still as it was counted */
-  bool is_busy;         /* likewise: a client has written it since, so only its fields are reverted */
-  bool has_lost_values; /* as in struct undo_document */
-  bool omits_defaults;  /* `wanted` lacks a default that --keep-defaults would add */
+  struct undo_group *group;        /* NULL if the write is independent; not owned */
+  struct undo_version wanted;      /* the version to write */
+  const struct store_record *now;  /* the version that was counted; NULL if there is none */
+  const struct undo_group *cycle;  /* the writes that must be one request with it (sequence.h), or NULL */
+  const struct later_fields *sums; /* the fields to increment, or NULL; not owned */
+  uint32_t first_need;             /* as `next` in struct undo_need */
+  enum undo_state state;           /* for the writer */
+  bool is_written;                 /* likewise */
+  bool is_rejected;                /* likewise: the document is still as it was counted */
+  bool is_busy;        /* likewise: a client has written it since, so only its fields are reverted */
+  bool is_correction;  /* an earlier count of this undo has patched the document already */
+  bool omits_defaults; /* `wanted` lacks a default that --keep-defaults would add */
 };
 
 /* An item in the list of the writes that references require before another. */
@@ -108,7 +110,8 @@ static inline enum undo_action undo_write_action(const struct undo_write *write)
 enum undo_list {
   UNDO_LATER_WRITES,      /* those of UNDO_KEEP_LATER */
   UNDO_KEPT_TRANSACTIONS, /* those of UNDO_KEEP_TRANSACTION */
-  UNDO_WRITTEN_AGAIN,     /* they are reverted, but a later write may have set the same value on purpose */
+  UNDO_SUBTRACTIONS,      /* the undo subtracts the mistake from one of their sums */
+  UNDO_MAYBE_CORRECTED,   /* a later increment of such a sum may have taken the mistake out already */
   UNDO_KEPT_EXPIRING,     /* those of UNDO_KEEP_EXPIRING */
   UNDO_CUT_TIMES,         /* they are written with a time that has lost digits (cut_times.h) */
   UNDO_LISTS_N
@@ -141,6 +144,7 @@ struct undo_plan {
   struct undo_notes lists[UNDO_LISTS_N];
   uint64_t split_revision; /* a transaction of which the user's choices take back only a part, or 0 */
   bool omits_defaults;     /* one of the writes does */
+  uint64_t repeated_n;     /* the documents with a field that stays for lack of --revert-repeated */
   uint64_t counts[UNDO_ACTIONS_N];
   struct undo_name examples[UNDO_ACTIONS_N][UNDO_EXAMPLES_MAX]; /* the first documents of each action */
   ARRAY_OF(struct store_record *) versions; /* references to the completed versions that only the plan has */
@@ -171,9 +175,5 @@ void undo_plan_order(struct undo_plan *);
 
 /* Returns the write of a document, or NULL if the plan leaves the document alone. */
 struct undo_write *undo_plan_find(const struct undo_plan *, struct undo_name);
-/* Returns true if that list of the plan has the document. */
-bool undo_plan_lists(const struct undo_plan *, enum undo_list, struct undo_name);
-/* Compares two notes by their names, for qsort() and bsearch(). */
-int undo_compare_notes(const void *, const void *);
 
 #endif

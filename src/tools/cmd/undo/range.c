@@ -248,7 +248,7 @@ static struct undo_document *find_document(const struct undo_range *range, const
 static void follow_mistake(struct undo_range *range, struct undo_document *document,
                            const struct past_change *change) {
   range->mistakes_n++;
-  document->is_only_filled = document->has_lost_values = false;
+  document->is_only_filled = false;
   /* An ordinary write may have taken a lock, so the plan will leave the document alone if it expires. */
   if (!change->is_bulk) document->is_all_in_bulk = false;
 
@@ -293,7 +293,6 @@ static void follow_reversed_filling(struct undo_range *range, const struct undo_
   if (document == NULL) {
     document = add_document(range, change);
     document->is_only_filled = true;
-    document->has_lost_values = reversal->old != NULL && reversal->lost.n > 0;
   }
   follow_write(range, document, change->record, is_mistake ? BY_MISTAKE : BY_FILLING, NULL, change->revision);
 }
@@ -446,6 +445,7 @@ const struct past_visitor *undo_range_visitor(struct undo_range *range) {
                                                        range->selection.names.capacity * sizeof(uint32_t)};
   range->earlier_undos =
       (struct earlier_undos){.mistake = undone_writes_of(range->mistake), .own_change = range->own_change};
+  earlier_undos_find_taken_back(&range->earlier_undos, &range->undos);
   range->transactions = QUEUE_OF(struct transaction);
   range->drops = QUEUE_OF(struct drop);
   return &range->visitor;
@@ -466,8 +466,8 @@ static struct verdict verdict_of(const struct undo_range *range, const struct un
   const struct undo_write write = {.name = document->name,
                                    .wanted = document->wanted,
                                    .now = document->current,
-                                   .sums = document->sums,
-                                   .has_lost_values = document->has_lost_values,
+                                   .sums = document->later,
+                                   .is_correction = document->is_patched,
                                    .omits_defaults = document->omits_defaults};
   /* Documents that expire are spared because they may be locks, but a bulk change takes no lock. */
   struct undo_rules rules = *range->rules;
@@ -516,6 +516,11 @@ static void plan_document(struct undo_plan *plan, struct transaction *root,
                           const struct undo_document *document, struct verdict verdict) {
   const struct undo_name name = document->name;
   if (document->is_id_reused && document->current != NULL) *ARRAY_PUSH(plan->reused_ids) = name;
+  if (document->keeps_repeated) plan->repeated_n++;
+  if (document->may_be_corrected)
+    undo_plan_note(plan, UNDO_MAYBE_CORRECTED,
+                   (struct undo_note){name, "a later increment cancels the mistake's amount"});
+
   /* A conflict with a later write is listed and counted. The document's other fields are still reverted, so
    * it counts a second time, unless nothing else is left or it belongs to a transaction. */
   if (verdict.conflict != NULL) {
@@ -532,12 +537,11 @@ static void plan_document(struct undo_plan *plan, struct transaction *root,
   if (root != NULL) verdict.write.group = &root->group;
   undo_plan_add(plan, verdict.write, verdict.action);
 
-  /* If the undo writes the document, warn if a later write may have set the mistaken value on purpose, or if
-   * only a part of a transaction is taken back. */
-  if ((undo_action_writes(verdict.action) || document->is_patched) && verdict.conflict == NULL &&
-      document->may_lose_write && document->current != NULL && !document->has_lost_values)
-    undo_plan_note(plan, UNDO_WRITTEN_AGAIN, (struct undo_note){name, "it was written again since"});
+  /* If the undo writes the document, show its subtractions, and warn if only a part of a transaction is
+   * taken back. */
   if (!undo_action_writes(verdict.action)) return;
+  if (document->subtractions != NULL)
+    undo_plan_note(plan, UNDO_SUBTRACTIONS, (struct undo_note){name, document->subtractions});
   if (root != NULL && root->is_split) plan->split_revision = root->group.revision;
   if (document->partial_revision != 0) plan->split_revision = document->partial_revision;
 }
@@ -591,7 +595,7 @@ void undo_range_close(struct undo_range *range) {
   close_collections(range);
   store_record_unref(range->last_deleted);
   hash_table_close(&range->selection.names);
-  free(range->undos.writes);
+  past_undos_close(&range->undos);
   earlier_undos_close(&range->earlier_undos);
   *range = (struct undo_range){0};
 }

@@ -656,7 +656,7 @@ bool undo_tables_adapt(struct undo_tables *tables, struct store_record *stored, 
   if (slice_equal(wanted, store_record_body(completed)))
     bytes_append_slice(out, slice_of_bytes(&adapted));
   else
-    fields_merge(slice_of_bytes(&adapted), store_record_body(completed), wanted, out, NULL);
+    fields_merge(slice_of_bytes(&adapted), store_record_body(completed), wanted, out);
   store_record_unref(completed);
   bytes_close(&adapted);
   return !slice_equal(slice_of_bytes(out), wanted);

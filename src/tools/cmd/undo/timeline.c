@@ -31,8 +31,8 @@ enum undo_author undo_author_of(const struct past_change *change) {
 struct undo_intent undo_intent_of(struct earlier_undos *undos, const struct past_change *change,
                                   bool is_mistake) {
   const struct command_origin *origin = &change->origin;
-  struct undo_intent intent = {change->notes, origin->change,
-                               .is_single = origin_patches_singly(origin->kind)};
+  struct undo_intent intent = {.notes = change->notes, .change = origin->change};
+  intent.is_taken_back = earlier_undos_have_taken_back(undos, change);
   if (!origin_is_undo(origin->kind) || origin->change == 0) return intent;
   intent.is_own = origin->change == undos->own_change && change->notes.at != NULL;
   intent.relation =
@@ -40,7 +40,7 @@ struct undo_intent undo_intent_of(struct earlier_undos *undos, const struct past
 
   /* An earlier run may have stopped before it could count again. */
   if (intent.relation == RELATION_WITHIN && has_mark(origin->change) && change->notes.at != NULL &&
-      change->previous != NULL && change->previous->revision > origin->undone.counted)
+      change->previous != NULL && change->previous->revision > undone_counted_revision(origin->undone))
     intent.is_own = true;
   return intent;
 }
@@ -99,7 +99,7 @@ static struct undo_version rewrite_before(struct undo_timeline *timeline, const 
   /* The deadline counts as one more field: unless it was rewritten, `before` keeps its own. */
   if (undo_has_deadline(after.expires_ms, rewritten.expires_ms)) rewritten.expires_ms = before.expires_ms;
   /* The timeline owns a merged body, since no record has it. */
-  if (fields_merge(before.body, after.body, rewritten.body, &merged, NULL))
+  if (fields_merge(before.body, after.body, rewritten.body, &merged))
     rewritten.body = keep_text(timeline, slice_of_bytes(&merged));
   bytes_close(&merged);
   return rewritten;

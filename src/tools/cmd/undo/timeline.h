@@ -49,7 +49,7 @@ void undo_make_change_id(bool is_marked, char text[RETRY_KEY_BYTES]);
 struct undo_intent {
   struct slice notes; /* the fields of its patch (store/notes.h); `at` is NULL if it has no notes */
   uint64_t change;    /* its change id, or 0 */
-  bool is_single;     /* the write was for this document, and no part of a bulk change */
+  bool is_taken_back; /* an undo has named it as a mistake, so it has meant no value that it repeats */
   bool is_own; /* an undo of this mistake has sent the patch, perhaps for a version that it had not seen */
   enum undo_relation relation;
 };

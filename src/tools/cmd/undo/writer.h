@@ -9,7 +9,8 @@
  * restoration concerns the whole document, and a document that expires may be a lock. Those are left as they
  * are.
  *
- * A document with sums (sums.h) always gets a patch, so that later undos know its increments as such. */
+ * A document with sums (later_fields.h) always gets a patch, so that later undos know its increments as such.
+ */
 #ifndef CORACLE_CMD_UNDO_WRITER_H
 #define CORACLE_CMD_UNDO_WRITER_H
 
@@ -53,13 +54,15 @@ struct undo_report {
   } * failures;   /* the first documents that were left; owned */
   size_t failures_n, failures_capacity;
   bool has_busy_documents; /* the last plan has met some, whether their patches have succeeded or not */
-  size_t patched_n;        /* the last of `written_again` are so many busy documents */
-  ARRAY_OF(struct slice) rejecting_schemas;      /* the collections whose schemas have rejected a document */
-  ARRAY_OF(struct store_record *) written_again; /* owned; they name reverted documents to list as such */
+  ARRAY_OF(struct slice) rejecting_schemas; /* the collections whose schemas have rejected a document */
+  struct undo_written {
+    uint64_t n;
+    struct bytes examples;    /* the names of the first, with commas between them; owned */
+  } written[UNDO_DELETE + 1]; /* the documents of all plans, by their actions */
 };
 /* Prepares the report for the plan after this one. It keeps only the results of the documents that were
  * written. */
-void undo_report_continue(struct undo_report *, const struct undo_plan *);
+void undo_report_continue(struct undo_report *);
 void undo_report_close(struct undo_report *);
 
 bool undo_fits_one_request(const struct undo_target *, const struct undo_group *);

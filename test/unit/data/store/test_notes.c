@@ -62,6 +62,30 @@ TEST(each_patch_names_its_fields) {
   }
 }
 
+TEST(only_equal_records_of_all_writes_are_joined) {
+  static const struct {
+    const char *last;
+    size_t records_n;
+    const char *of_first, *of_last;
+  } cases[] = {
+      {"{'a':3}", 3, "/a;", "/a;"},
+      {"{'b':3}", 3, "none", "/b;"},
+      {"{'a':3,'b':3}", 3, "none", "/a;/b;"},
+      {"{'a':3}", 4, "none", "/a;"}, /* one write has no record */
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct bytes notes = {0};
+    add_record(&notes, 1, NOTES_ALL_PATCHES, "{'a':1}");
+    add_record(&notes, 2, NOTES_ALL_PATCHES, "{'a':2}");
+    add_record(&notes, 3, NOTES_ALL_PATCHES, cases[i].last);
+    notes_join_equal_records(&notes, cases[i].records_n);
+    struct slice rest = slice_of_bytes(&notes);
+    assert_fields(&rest, 0, cases[i].of_first);
+    assert_fields(&rest, 3, cases[i].of_last);
+    bytes_close(&notes);
+  }
+}
+
 TEST(each_operation_finds_its_record) {
   struct bytes notes = {0};
   add_record(&notes, 1, NOTES_ALL_PATCHES, "{'a':1}");

@@ -106,11 +106,6 @@ TEST(the_newest_change_is_taken_back_first) {
 
 /* ---- A range of revisions ---- */
 
-static void append_path(void *paths, struct slice path, struct slice from, struct slice to) {
-  (void)from, (void)to;
-  bytes_printf(paths, "%.*s;", (int)path.n, path.at);
-}
-
 /* Returns JSON in which ' stands for ". */
 static struct slice json_of(const char *text, char storage[100]) {
   for (size_t i = 0; i <= strlen(text); i++) storage[i] = (char)(text[i] == '\'' ? '"' : text[i]);
@@ -119,29 +114,26 @@ static struct slice json_of(const char *text, char storage[100]) {
 
 TEST(a_merge_takes_back_only_fields_that_stayed) {
   static const struct {
-    const char *wanted, *old, *new, *merged, *conflicts;
+    const char *wanted, *old, *new, *merged;
   } cases[] = {
-      {"{'a':1.50,'b':1}", "{'a':2,'b':1}", " {'b':1e999, '\\u0061':2.0}", "{'a':1.50,'b':1e999}", ""},
-      {"{'a':{'x':1,'y':1}}", "{'a':{'x':2,'y':2}}", "{'a':{'x':2,'y':3}}", "{'a':{'x':1,'y':3}}", "a.y;"},
-      {"{'gone':null}", "{'':0}", "{'':0,'c':[ 1 ]}", "{'gone':null,'c':[ 1 ]}", ""},
-      {"{}", "{'a':1}", "{'a':1 }", "{}", ""},
-      {"{'a':[1,1]}", "{'a':[2,1]}", "{'a': [2,3]}", "{'a': [2,3]}", "a;"},
-      {"{'a':0}", "{'a':[{'x':1,'y':'\\/'}]}", "{'a':[{'y':'/','x':1}]}", "{'a':0}", ""},
-      {"{'a':{'x':1}}", "{}", "{'a':{'y':1}}", "{'a':{'y':1}}", "a;"},
-      {"{'a':1}", "{'a':2}", "{}", "{}", "a;"},
-      {"{'a':1,'b':1}", "{'a':2,'b':1}", "{ 'b':2,'a':1.0}", "{ 'b':2,'a':1.0}", ""},
+      {"{'a':1.50,'b':1}", "{'a':2,'b':1}", " {'b':1e999, '\\u0061':2.0}", "{'a':1.50,'b':1e999}"},
+      {"{'a':{'x':1,'y':1}}", "{'a':{'x':2,'y':2}}", "{'a':{'x':2,'y':3}}", "{'a':{'x':1,'y':3}}"},
+      {"{'gone':null}", "{'':0}", "{'':0,'c':[ 1 ]}", "{'gone':null,'c':[ 1 ]}"},
+      {"{}", "{'a':1}", "{'a':1 }", "{}"},
+      {"{'a':[1,1]}", "{'a':[2,1]}", "{'a': [2,3]}", "{'a': [2,3]}"},
+      {"{'a':0}", "{'a':[{'x':1,'y':'\\/'}]}", "{'a':[{'y':'/','x':1}]}", "{'a':0}"},
+      {"{'a':{'x':1}}", "{}", "{'a':{'y':1}}", "{'a':{'y':1}}"},
+      {"{'a':1}", "{'a':2}", "{}", "{}"},
+      {"{'a':1,'b':1}", "{'a':2,'b':1}", "{ 'b':2,'a':1.0}", "{ 'b':2,'a':1.0}"},
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     char texts[4][100];
-    struct bytes merged = {0}, conflicts = {0};
+    struct bytes merged = {0};
     const bool differs = fields_merge(json_of(cases[i].wanted, texts[0]), json_of(cases[i].old, texts[1]),
-                                      json_of(cases[i].new, texts[2]), &merged,
-                                      &(struct field_visitor){append_path, &conflicts});
+                                      json_of(cases[i].new, texts[2]), &merged);
     assert_string_equal(bytes_text(&merged), json_of(cases[i].merged, texts[3]).at);
-    assert_string_equal(bytes_text(&conflicts), cases[i].conflicts);
     assert_int_equal(differs, strcmp(cases[i].merged, cases[i].new) != 0);
     bytes_close(&merged);
-    bytes_close(&conflicts);
   }
 }
 
@@ -210,7 +202,7 @@ TEST(a_transfer_is_taken_back_whole_or_not_at_all) {
     enum origin_kind kind;
     size_t writes_n;
   } cases[] = {
-      {"{\"n\":4,\"note\":1}", ORIGIN_WRITE, 2},
+      {"{\"n\":4,\"note\":1}", ORIGIN_WRITE, 0}, /* without notes, it may have meant that balance */
       {"{\"n\":3}", ORIGIN_TRANSACTION, 0},
       {OLD, ORIGIN_TRANSACTION, 0},      /* another transfer has brought the old balance back */
       {OLD, ORIGIN_UNDO_TRANSACTION, 1}, /* an undo in parts was interrupted */
@@ -247,7 +239,7 @@ TEST(a_transfer_is_taken_back_whole_or_not_at_all) {
 TEST(only_a_gap_after_the_range_is_bridged) {
   for (uint64_t until = 2; until <= 3; until++) {
     struct undo_range range = {.mistake = &(struct mistake){.to = 1, .until = until},
-                               .rules = &(struct undo_rules){0}};
+                               .rules = &(struct undo_rules){.revert_repeated = true}};
     const struct past_visitor *visitor = undo_range_visitor(&range);
     const struct command later = {.type = COMMAND_PUT,
                                   .collection = slice_of("items"),
