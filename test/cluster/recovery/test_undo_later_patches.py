@@ -364,7 +364,7 @@ def test_only_the_named_sums_lose_the_mistake(node: Node) -> None:
 
     for _ in range(2):
         undo(node, mistake, "--subtract=cash.a b", "--where=id:notIn=ada", status=CONFLICT)
-        assert Database(node).get("items") == [{"id": name, "next": 1002, "cash": {"a b": 11}} for name in ("ada", "bob")]
+        assert Database(node).get("items") == [{"id": key, "next": 1002, "cash": {"a b": 11}} for key in ("ada", "bob")]
 
 
 @pytest.mark.parametrize("options, status, n", [([], CONFLICT, 111), ([SUBTRACT], 0, 11)])

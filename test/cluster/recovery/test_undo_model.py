@@ -56,12 +56,19 @@ class Model:
     def __init__(self):
         self.documents, self.owed, self.listed = {}, {}, set()
         self.first = {}  # the version that --where is about
+        self.repeated = {}  # by id: the owed fields that stay, unless a further write sets them right
+
+    def keep_repeated(self, name):
+        for field in self.repeated.pop(name, set()) & (self.owed.get(name) or {}).keys():
+            del self.owed[name][field]
+            self.listed.add(name)
 
     def wanted(self, name):
         owed = self.owed.get(name, {})
         return None if owed is None else (self.documents.get(name, {}) | owed or None)
 
     def mistake(self, name, new):
+        self.keep_repeated(name)
         wanted = self.wanted(name)
         self.first.setdefault(name, wanted or new)
         self.owed[name] = wanted and {f: wanted[f] for f in FIELDS if new is None or wanted[f] != new[f]}
@@ -79,6 +86,9 @@ class Model:
             self.owed.pop(name, None)
             return
         for field in [f for f in self.owed.get(name, {}) if old[f] != new[f] or f in named]:
+            if old[field] == new[field] and field != "hours":
+                self.repeated.setdefault(name, set()).add(field)
+                continue
             is_by_chance = not is_import and field != "hours" and may_be_computed(new[field])
             if self.owed[name].pop(field) != new[field] or is_by_chance:
                 self.listed.add(name)
@@ -190,6 +200,8 @@ class Story:
         options += ["--until", self.revision]
         self.good_writes(30, in_bulk=0.04)
 
+        for name in IDS:
+            model.keep_repeated(name)
         selected = set(model.first)
         if self.random.random() < 0.25:
             options += ["--where", self.random.choice(["plan:eq=pro", '{"plan": "pro"}'])]

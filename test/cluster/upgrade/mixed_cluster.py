@@ -11,7 +11,8 @@ from last_release import finish_upgrade, of_old_nodes, restart_as, start_old_clu
 from members.test_standby import add_standby, wait_copied
 from old_data.make import use_every_feature, use_protocol_17, write_until_snapshot
 from process import BINARY
-from related import command
+from recovery.test_undo_later_patches import ALL, PAID, listed, values, write
+from related import Database, command
 from test_old_data import check_bulk_replays, check_formats, check_keys, check_searches, check_unique_kinds, unpack
 
 EITHER = pytest.mark.parametrize("leading, other", [(OLD_BINARY, BINARY), (BINARY, OLD_BINARY)], ids=["old", "new"])
@@ -185,3 +186,25 @@ def test_each_release_restores_the_backup_of_the_other(make_cluster, leading, ot
     restored = follower.request("POST", "/v1/collections", backup, {"Content-Type": "application/x-ndjson"})
     assert restored.json()["created"] == 1
     assert wait_same(cluster.nodes).keys() == {("items", "old")}
+
+
+@pytest.mark.parametrize("is_finished", [False, True], ids=["unfinished", "finished"])
+def test_the_history_of_the_last_release_is_undone(make_cluster, is_finished):
+    """Goal: its bulk patches and imports have no notes, so they keep every field, until the user says otherwise."""
+    cluster = make_cluster(1)
+    node = start_old_cluster(cluster)
+    write(node, "DELETE", "items/old")
+    Database(node).load("items", [{"id": name, "status": "sent"} for name in ("bulk", "merge", "patch", "untouched")])
+    mistake = write(node, "PATCH", ALL, PAID)
+    write(node, "PATCH", "items?id:eq=bulk&limit=all", {"note": 1})
+    Database(node).load("items?existing=merge", [{"id": "merge", "note": 1}])
+    write(node, "PATCH", "items/patch", {"note": 1})
+
+    restart_as(cluster, node, BINARY)
+    if is_finished:
+        finish_upgrade(node)
+    assert listed(node, mistake, status=4) == {"later_writes": ["bulk", "merge"]}
+    assert values(node, "status") == {"bulk": "paid", "merge": "paid", "patch": "sent", "untouched": "sent"}
+    assert listed(node, mistake, "--revert-repeated") == {}
+    assert values(node, "note") == {"bulk": 1, "merge": 1, "patch": 1, "untouched": None}
+    assert values(node, "status")["bulk"] == values(node, "status")["merge"] == "sent"

@@ -482,7 +482,9 @@ def make_mistakes_with_notes(node: Node, part: str) -> dict[str, int]:
         revisions[name] = patch(name, mistake)
         patch(name, later)
     assert db.get(f"{purses}/undone")["coins"] == 157
-    command(node, "undo", revisions["undone"], "--data-dir", node.data_dir, "--yes")
+    # Version 0.11.0 subtracts without that option.
+    options = ["--subtract=coins"] if "--subtract" in command(node, "undo", "--help").stdout else []
+    command(node, "undo", revisions["undone"], *options, "--data-dir", node.data_dir, "--yes")
     assert db.get(f"{purses}/undone")["coins"] == 107
     return revisions
 
