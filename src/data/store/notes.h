@@ -19,9 +19,6 @@
 
 #include "base/bytes.h"
 
-enum {
-  PROTOCOL_BULK_NOTES = 18
-}; /* bulk patches and merging imports have notes, and undos name their reach */
 enum { NOTES_ALL_OPERATIONS = UINT16_MAX, NOTES_BYTES_MAX = 512 * 1024 };
 
 /* Makes one record:
