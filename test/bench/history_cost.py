@@ -21,7 +21,7 @@ PUT = """"PUT", "/v1/collections/bench/" .. n, {["Content-Type"] = "application/
 def fill(leader, megabytes):
     for _ in range(megabytes + 64):
         ask(leader, "PUT", "/v1/collections/large/a", LARGE, {"Prefer": "return=minimal"})
-    ask(leader, "DELETE", "/v1/collections/large")
+    ask(leader, "DELETE", "/v1/collections/large?drop=true")
 
 
 def segments_written(leader):

@@ -76,4 +76,4 @@ def measure_known_items(leader: Node, searches: int) -> None:
                 ours += first_of_coracle(leader, text, is_typing).get(field) == value
                 theirs += first_of_fts5(database, text, is_typing).get(field) == value
             print(f"  {field:8} {how:14} Coracle {ours / searches:6.1%}   FTS5 {theirs / searches:6.1%}", flush=True)
-    ask(leader, "DELETE", PATH)
+    ask(leader, "DELETE", PATH + "?drop=true")

@@ -342,7 +342,7 @@ def export_visits(nodes: Nodes, _: range) -> None:
 
 def import_and_drop(nodes: Nodes, _: range) -> None:
     nodes.load("copies", orders.write_orders, nodes.documents)
-    ask(nodes.leader, "DELETE", "/v1/collections/copies")
+    ask(nodes.leader, "DELETE", "/v1/collections/copies?drop=true")
 
 
 def take_snapshots(nodes: Nodes, _: object = None) -> None:

@@ -82,7 +82,7 @@ class CoracleSide:
             self.db.put(f"loose/indexes/{field}")
 
     def insert(self, collection: str, seconds: float) -> Cost:
-        self.db.delete(collection)
+        self.db.delete(f"{collection}?drop=true")
         parent = f"math.random({PARENTS})"
         body = f"""string.format('{{"list":%d,"owner":%d,"title":"Buy new oars"}}', {parent}, {parent})"""
         request = f'"POST", "/v1/collections/{collection}", {{["Content-Type"] = "application/json"}}, {body}'
@@ -91,7 +91,7 @@ class CoracleSide:
         return 1 / load.rate, (processor_s(self.node.pid) - used) / load.requests
 
     def import_cards(self, collection: str, file: Path, cards: int) -> Cost:
-        self.db.delete(collection)
+        self.db.delete(f"{collection}?drop=true")
         return cost_of(self.node.pid, lambda: import_documents(self.node, file, collection), cards)
 
     def add_list(self, list_id: int, cards: int) -> None:

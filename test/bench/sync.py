@@ -110,7 +110,7 @@ def compare(language: str, sync: Sync, node: Node, postgres: Postgres, options: 
     figures: dict[tuple[str, str], list[tuple[float, float, float]]] = {}
     for server in in_turns(list(pids), options.rounds):
         if server == "Coracle":
-            node.request("DELETE", "/v1/collections/products")
+            node.request("DELETE", "/v1/collections/products?drop=true")
         for name, price in PRICES.items():
             revision = node.get("/v1/collections/products?limit=1").header("coracle-revision")
             before_s = processor_s(pids[server])

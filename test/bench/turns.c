@@ -183,7 +183,7 @@ static size_t imported(const struct bench *b) {
 }
 
 static void empty_second(struct bench *b) {
-  if (b->second_is_full) ask(b, "DELETE /v1/collections/d", (struct slice){0}, 204);
+  if (b->second_is_full) ask(b, "DELETE /v1/collections/d?drop=true", (struct slice){0}, 204);
   for (int i = 0; b->second_is_full && i < 5000; i++) host_turn(&b->host);
   b->second_is_full = false;
 }
@@ -779,7 +779,7 @@ static void transact_on_texts(struct bench *b, const char *word, size_t bytes) {
 static void build_on_texts(struct bench *b) {
   put_texts(b, ligature, TEXT_BYTES, "");
   build_indexes(b, "texts", (const char *const[]){"n", "text,n", "tags", "tags,text", "*", NULL});
-  ask(b, "DELETE /v1/collections/texts", (struct slice){0}, 204);
+  ask(b, "DELETE /v1/collections/texts?drop=true", (struct slice){0}, 204);
 }
 
 static void remove_texts_in_every_way(struct bench *b, const char *index, const char *word, size_t bytes) {
@@ -803,7 +803,7 @@ static void remove_texts_in_every_way(struct bench *b, const char *index, const 
   ask(b, "GET /v1/collections/texts/127", (struct slice){0}, 404);
 
   put_texts(b, word, bytes, "");
-  ask(b, "DELETE /v1/collections/texts", (struct slice){0}, 204);
+  ask(b, "DELETE /v1/collections/texts?drop=true", (struct slice){0}, 204);
   snprintf(head, sizeof head, "DELETE /v1/collections/texts/indexes/%.*s", (int)strcspn(index, "?"), index);
   ask(b, head, (struct slice){0}, 204);
   settle(b);
@@ -866,7 +866,7 @@ static void index_largest(struct bench *b) {
 
 static void drop_all(struct bench *b) {
   host_measure(&b->host);
-  ask(b, "DELETE /v1/collections/c", (struct slice){0}, 204);
+  ask(b, "DELETE /v1/collections/c?drop=true", (struct slice){0}, 204);
   for (int i = 0; i < 5000; i++) host_turn(&b->host);
   report(b, "dropping the first collection", &b->host.nodes[0].turns);
 }

@@ -371,7 +371,7 @@ static void draw_disturbance(struct sim *s, struct booking_request *b) {
     bytes_printf(&b->target, "/%s?room:eq=%d&expires:exists=false&limit=all", table_names[table], room);
   } else if (kind < 94 || !s->plan.has_indexes) {
     b->method = "DELETE";
-    bytes_printf(&b->target, "/%s", table_names[table]);
+    bytes_printf(&b->target, "/%s?drop=true", table_names[table]);
   } else if (kind < 98) {
     b->method = happens(s, 75) ? "PUT" : "DELETE";
     bytes_printf(&b->target, "/%s", indexes[below(s, sizeof indexes / sizeof *indexes)]);

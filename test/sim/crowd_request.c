@@ -217,7 +217,7 @@ void crowd_send(struct client *client, const struct crowd_request *r, bool allow
     break;
   case CROWD_DROP:
     method = "DELETE";
-    bytes_append_string(&target, CROWD_COLLECTION);
+    bytes_append_string(&target, CROWD_COLLECTION "?drop=true");
     break;
   case CROWD_BY_FILTER:
     method = methods[first->method];

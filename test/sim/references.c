@@ -262,7 +262,7 @@ static void draw_call(void *related, struct burst_call *call) {
   } else {
     call->method = "DELETE";
     call->is_atomic = true;
-    bytes_printf(&call->target, COLLECTIONS "r%u", c);
+    bytes_printf(&call->target, COLLECTIONS "r%u?drop=true", c);
     r->sim->counts[COUNT_DROPS]++;
   }
 }

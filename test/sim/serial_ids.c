@@ -107,7 +107,7 @@ static void draw_call(void *tickets, struct burst_call *call) {
     if (kind < 70) append_ticket(t, id, &call->body);
   } else if (kind < 80) {
     call->method = "DELETE";
-    bytes_append_string(&call->target, TICKETS);
+    bytes_append_string(&call->target, TICKETS "?drop=true");
     t->sim->counts[COUNT_DROPS]++;
   } else if (kind < 94) {
     draw_import(t, call);

@@ -200,6 +200,7 @@ static void send_filler(struct table_clients *c) {
   bytes_append_string(&c->target, COLLECTIONS "filler");
   if (c->fillers > below(c, 8)) {
     c->fillers = 0;
+    bytes_append_string(&c->target, "?drop=true");
     send_call(c, CALL_WRITE, "DELETE", "");
     return;
   }
@@ -226,7 +227,7 @@ static void send_write(struct table_clients *c) {
     send_declaration(c, i, false);
     send_transaction(c, first, n); /* it meets the build */
   } else if (kind < 100) {
-    send_to_both(c, "DELETE", "", "", "");
+    send_to_both(c, "DELETE", "?drop=true", "", "");
     world_run(c->sim->world, 5);
     send_import(c, 0, t->rows_n);
   } else {

@@ -118,7 +118,7 @@ static void draw_call(void *users, struct burst_call *call) {
     append_user(u, &call->body);
   } else if (kind < 96) {
     call->method = "DELETE";
-    bytes_append_string(&call->target, USERS);
+    bytes_append_string(&call->target, USERS "?drop=true");
     u->sim->counts[COUNT_DROPS]++;
   } else {
     bytes_append_string(&call->target, USERS "?existing=fail");

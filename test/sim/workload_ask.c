@@ -122,7 +122,9 @@ static void write_one(struct worker *worker) {
   snprintf(worker->target, sizeof worker->target, "/v1/collections/%s",
            asked->method == CLIENT_CREATE || worker->is_drop ? COLLECTION : part->name);
   const size_t n = strlen(worker->target);
-  if (part->expires_in != 0)
+  if (worker->is_drop)
+    snprintf(worker->target + n, sizeof worker->target - n, "?drop=true");
+  else if (part->expires_in != 0)
     snprintf(worker->target + n, sizeof worker->target - n, "?expires_in=%u", part->expires_in);
   put_document(&worker->body, part);
   if (asked->if_match != 0) bytes_printf(&worker->headers, "If-Match: \"%" PRIu64 "\"\r\n", asked->if_match);

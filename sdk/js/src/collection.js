@@ -279,7 +279,8 @@ export class Collection {
 
   /** @type {Methods['drop']} */
   async drop(options) {
-    await this.#db.request('DELETE', this.path, { signal: checkOptions(CALLS.drop, options).signal });
+    const { signal } = checkOptions(CALLS.drop, options);
+    await this.#db.request('DELETE', `${this.path}?drop=true`, { signal });
   }
 
   /** @type {Methods['index']} */

@@ -61,7 +61,7 @@ async function sendBulkChange(db, method, path, options) {
 async function changeMatches(db, matches, patch, options) {
   const { limit = 'all', timeoutSeconds = 300, timestamps, signal } = options;
   const atomic = isOn(options.atomic ?? true) ? undefined : false;
-  // The limit is always sent, since a DELETE without any parameter would drop the collection. The node refuses null.
+  // The limit is always sent, since the node needs one. It refuses null.
   const parameters = { limit: String(limit), ...writeParameters(options), timestamps, atomic };
   const [method, body] = patch ? ['PATCH', stringify(patch)] : ['DELETE'];
   const request = { attemptSeconds: +timeoutSeconds, signal };

@@ -64,7 +64,6 @@ _CLAIM_CANDIDATES_MAX = 32
 
 
 def _bulk_limit(limit: object) -> int | str:
-    """The limit is always sent, since a DELETE without any parameter would drop the collection."""
     return "all" if limit == "all" else _count("limit", limit, "all")
 
 
@@ -636,7 +635,7 @@ class _Collection(_Named[T]):
     @_call
     async def drop(self) -> None:
         """Deletes all documents. delete_all() takes a filter."""
-        await self._db._request("DELETE", self._path)
+        await self._db._request("DELETE", f"{self._path}?drop=true")
 
     @_call
     async def index(

@@ -12,6 +12,7 @@
 #include "api/preconditions.h"
 #include "api/proposals.h"
 #include "base/memory.h"
+#include "base/protocol.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/wrong_paths.h"
 #include "filter/foreign_filters.h"
@@ -315,10 +316,16 @@ static bool deletes_by_filter(const struct exchange *x) {
 }
 
 /* Rejects an unknown parameter in the DELETE of a collection. It is probably meant as a filter, so the error
- * must never advise removing it: the request would then delete all documents. */
+ * must never advise removing it: the request might then delete all documents. */
 static bool reject_collection_delete_filter(struct exchange *x, struct slice name, struct slice value) {
   (void)value;
-  if (deletes_by_filter(x) || slice_is(name, "wait_ms")) return true;
+  if (slice_is(name, "drop") || slice_is(name, "wait_ms")) return true;
+  if (parameter_is_given(x, "drop"))
+    return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                          "Nothing was deleted: a drop takes all documents, and would ignore %.*s. To delete "
+                          "only some, leave drop out, and write ?FIELD:eq=VALUE&limit=all.",
+                          (int)name.n, name.at);
+  if (deletes_by_filter(x)) return true;
 
   /* The document's path would lose any other condition, and id=eq.5 does not mean the id "eq.5". */
   const struct slice id = http_request_parameter(x->request, "id");
@@ -331,10 +338,10 @@ static bool reject_collection_delete_filter(struct exchange *x, struct slice nam
   struct bytes path = {0};
   response_append_document_path(&x->response, x->collection, names_document ? id : slice_of("ID"), &path);
   if (names_document)
-    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
-                    "Nothing was deleted: this request would ignore its parameters and delete all documents "
-                    "of %.*s. To delete one document, send DELETE to %.*s.",
-                    (int)x->collection.n, x->collection.at, (int)path.n, (const char *)path.data);
+    respond_problem(
+        &x->response, PROBLEM_INVALID_PARAMETER,
+        "Nothing was deleted: the id belongs in the path. To delete one document, send DELETE to %.*s.",
+        (int)path.n, (const char *)path.data);
   else if (is_for_filtered_delete)
     respond_problem(
         &x->response, PROBLEM_INVALID_PARAMETER,
@@ -343,19 +350,22 @@ static bool reject_collection_delete_filter(struct exchange *x, struct slice nam
   else
     respond_problem(
         &x->response, PROBLEM_INVALID_PARAMETER,
-        "Nothing was deleted: this request would delete all documents of %.*s, because it "
-        "ignores %.*s. To delete the documents that match a filter, add a limit, as in DELETE "
+        "Nothing was deleted: %.*s is not a filter. To delete the documents that match one, send DELETE "
         "%.*s/v1/collections/%.*s?FIELD:eq=VALUE&limit=all. To delete one document, send DELETE to %.*s.",
-        (int)x->collection.n, x->collection.at, (int)name.n, name.at, (int)x->response.prefix.n,
-        x->response.prefix.at, (int)x->collection.n, x->collection.at, (int)path.n, (const char *)path.data);
+        (int)name.n, name.at, (int)x->response.prefix.n, x->response.prefix.at, (int)x->collection.n,
+        x->collection.at, (int)path.n, (const char *)path.data);
   bytes_close(&path);
   return false;
 }
 
 /* This table comes first in its route, and sees every parameter. collection_drop_validate() then checks the
  * parameters against the other tables. */
-const struct parameter drop_parameters[] = {
+const struct parameter drop_guard_parameters[] = {
     {"*", .read = reject_collection_delete_filter},
+    {0},
+};
+const struct parameter drop_parameters[] = {
+    {"drop", PARAMETER_CHOICE, .choices = "true", .allowed = "only true, which deletes all documents"},
     {0},
 };
 
@@ -373,16 +383,27 @@ bool collection_drop_validate(struct exchange *x) {
     return reject_request(
         x, PROBLEM_INVALID_PARAMETER,
         "Nothing was deleted: the URL has nothing behind a ? or &, so a filter may be missing. To delete "
-        "some documents, write ?FIELD:eq=VALUE&limit=all. To drop the whole collection, leave that ? or & "
-        "out.");
+        "some documents, write ?FIELD:eq=VALUE&limit=all. To drop the whole collection, write only "
+        "?drop=true.");
 
   /* Even the body "" is rejected: the client may have meant to name the ids to delete. */
   if (!(deletes_by_filter(x) && list_has_filter_in_body(x)) &&
       (!body_is_blank(x) || slice_is(json_trim(x->body), "\"\"")))
     return reject_request(
         x, PROBLEM_INVALID_ID,
-        "DELETE does not accept a body, so nothing was deleted. To drop the whole collection, leave the "
-        "body out. To delete only some documents, put a filter into the URL, as in ?id:in=1,2&limit=all.");
+        "DELETE does not accept a body, so nothing was deleted. To drop the whole collection, send "
+        "?drop=true without a body. To delete only some documents, put a filter into the URL, as in "
+        "?id:in=1,2&limit=all.");
+
+  /* Helpers that join paths leave an empty id out, so the path alone must not drop. It does until the upgrade
+   * is finished, since the last release knows no other form. */
+  if (!deletes_by_filter(x) && !parameter_is_given(x, "drop") && x->view->protocol >= PROTOCOL_EXPLICIT_DROPS)
+    return reject_request(
+        x, PROBLEM_INVALID_PARAMETER,
+        "Nothing was deleted: the request has neither an id nor a filter. For one document, add its id to "
+        "the "
+        "path. For several, add ?FIELD:eq=VALUE&limit=all. To drop the whole collection, add ?drop=true.");
+
   struct route without_guard = *x->route;
   without_guard.parameters++;
   x->route = &without_guard;

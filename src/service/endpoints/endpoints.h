@@ -10,7 +10,7 @@
 endpoint document_get, document_post, document_put, document_patch, document_delete, collection_drop;
 bool document_post_validate(struct exchange *), document_delete_validate(struct exchange *);
 bool collection_drop_validate(struct exchange *);
-extern const struct parameter patch_parameters[], drop_parameters[];
+extern const struct parameter patch_parameters[], drop_guard_parameters[], drop_parameters[];
 
 /* Lists of collections and of documents: lists.c */
 endpoint collections_get, collection_get;

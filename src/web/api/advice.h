@@ -1,5 +1,5 @@
 /* Writes the request that a client probably meant into an error or a warning. Such advice is a whole request,
- * because a part of one can succeed and mean something else: a DELETE without its query drops a collection.
+ * because a part of one can succeed and mean something else: a DELETE without its last filter deletes more.
  */
 #ifndef CORACLE_API_ADVICE_H
 #define CORACLE_API_ADVICE_H

@@ -30,7 +30,7 @@ static bool match_path_and_set_ids(const char *pattern, struct exchange *x) {
 
 /* Returns true if the path ends in "COLLECTION/" without a document id. That happens if the id came from an
  * empty shell variable, or starts with '#' or '?'. The request must not be treated as one for the whole
- * collection, because a DELETE would drop the collection. */
+ * collection, because it would then change other documents. */
 static bool path_lacks_id(const char *pattern, const struct http_request *request) {
   const struct slice path = request->path;
   return path.at[path.n - 1] == '/' && strcmp(strrchr(pattern, '/'), "/{collection}") == 0 &&
@@ -121,8 +121,9 @@ const struct route *route_find(struct exchange *x) {
                       "The path %.*s has no document id after its last slash. Add the id, and write # as "
                       "%%23 and ? as %%3F.%s",
                       (int)request->path.n, request->path.at,
-                      request->method == HTTP_DELETE_ ? " To drop the whole collection, leave out the slash."
-                                                      : "");
+                      request->method == HTTP_DELETE_
+                          ? " To drop the whole collection, write ?drop=true in place of the slash."
+                          : "");
       return NULL;
     }
     if (route->method == method) return route;

@@ -190,7 +190,7 @@ const REQUESTS = [
   ['PUT', `${jobs}/1?expires_in=keep`, { body: {} }, 200], ['PUT', `${jobs}/none?expires_in=keep`, { body: {} }, 404],
   ['PATCH', `${jobs}/count?create=true&expires_in=600&renew=false`, { body: [{ op: 'increment', path: '/n', value: 1, from: 0 }] }, 201],
   ['POST', `${jobs}?dry_run=true`, { body: 'a,b\n1,x\n', headers: CSV }, 200], ['POST', `${jobs}?summary=true&id=a`, { body: 'a,b\nz,x\n', headers: CSV }, 200],
-  ['POST', jobs, { body: 'a;b\n1.250;x\n', headers: CSV }, 400], ['DELETE', jobs, {}, 204],
+  ['POST', jobs, { body: 'a;b\n1.250;x\n', headers: CSV }, 400], ['DELETE', `${jobs}?drop=true`, {}, 204],
   ['POST', '/v1/cluster/upgrade', {}, 200],
   ['POST', '/v1/cluster/backups?age_ms=5', {}, 204], ['POST', '/v1/cluster/forget', {}, 202], ['GET', '/v1/cluster', {}, 200],
   ['PUT', '/v1/collections/numbered/schema/current?table=true', { body: { properties: { id: { type: 'integer', 'x-serial': true } } } }, 201],
@@ -202,7 +202,7 @@ const REQUESTS = [
 
   ['DELETE', `${items}/a`, { headers: { 'if-match': '"1"' } }, 412], ['DELETE', `${items}/a`, { headers: key('six') }, 204],
   ['DELETE', `${items}/a`, { headers: key('six') }, 204], ['DELETE', `${items}/a`, {}, 404],
-  ['DELETE', items, {}, 204], ['DELETE', items, { headers: { 'if-match': '*' } }, 400],
+  ['DELETE', `${items}?drop=true`, {}, 204], ['DELETE', `${items}?drop=true`, { headers: { 'if-match': '*' } }, 400],
 ];
 
 test(`${REQUESTS.length} requests are answered with what the file has`, async () => {

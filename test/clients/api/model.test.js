@@ -204,7 +204,7 @@ class List extends Command {
 
 class Drop extends Command {
   async run(model, real) {
-    await this.ask(real, 'DELETE', `/v1/collections/${real.collection}`);
+    await this.ask(real, 'DELETE', `/v1/collections/${real.collection}?drop=true`);
     this.is(204, 'dropped');
     model.clear();
   }

@@ -22,7 +22,7 @@ async function emptyCluster() {
   for (const { collection } of await list('/v1/schemas')) await remove(`${collection}/schema/current`);
   for (const { name } of await list('/v1/collections')) {
     await remove(`${name}/search/current`);
-    await remove(name);
+    await remove(`${name}?drop=true`);
   }
   for (const { collection, member } of await list('/v1/indexes')) await remove(`${collection}/indexes/${member}`);
   assert.deepEqual(await list('/v1/indexes'), []);

@@ -90,7 +90,7 @@ test('an inventory is live, and goes on when nodes die', { timeout: LIMIT_MS }, 
 
 test('an inventory goes on after a refusal, and after odd documents', { timeout: LIMIT_MS }, async (t) => {
   const put = (id, body) => ask(cluster.leader, 'PUT', `/v1/collections/items/${id}`, { body });
-  await ask(cluster.leader, 'DELETE', '/v1/collections/items');
+  await ask(cluster.leader, 'DELETE', '/v1/collections/items?drop=true');
   const page = await open(t, 'about:blank');
   const headers = { 'Access-Control-Allow-Origin': '*' };
   let refusal = { status: 429, headers, json: { detail: 'Too many requests.' } };
@@ -124,7 +124,7 @@ const followers = async (node) => {
 
 test('a node hangs: the inventory and client.py go on, and the small page says so', { timeout: LIMIT_MS }, async (t) => {
   const [first, second, third] = cluster.nodes;
-  await ask(cluster.leader, 'DELETE', '/v1/collections/items');
+  await ask(cluster.leader, 'DELETE', '/v1/collections/items?drop=true');
   const page = await open(t, await serve(t));
   await add(page, 'Oar', 9);
   await shows(page, ['Oar']);
@@ -162,7 +162,7 @@ test('a node hangs: the inventory and client.py go on, and the small page says s
 
 test('a cluster wants a token', { timeout: LIMIT_MS }, async (t) => {
   const { leader } = cluster;
-  await ask(leader, 'DELETE', '/v1/collections/items');
+  await ask(leader, 'DELETE', '/v1/collections/items?drop=true');
   const shop = { name: 'shop', may: 'write', collections: ['items', 'ticks'] };
   const made = () => ask(leader, 'POST', '/v1/tokens', { body: shop });
   let answer;

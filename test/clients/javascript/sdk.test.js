@@ -144,7 +144,7 @@ test('the served file in Chromium', async (t) => {
   };
   // The page's own origin, and another node's.
   for (const nodes of [[''], [cluster.followers[1].url]]) {
-    await ask(cluster.leader, 'DELETE', '/v1/collections/items');
+    await ask(cluster.leader, 'DELETE', '/v1/collections/items?drop=true');
     assert.deepEqual(await page.evaluate(inPage, nodes), ['a/b%', '12345678901234567891', 'document_exists']);
   }
 });

@@ -203,7 +203,7 @@ async function checkRequests(url) {
   const page = await ask({ url }, 'GET', '/db/v1/collections/odd?limit=1');
   const [, next] = /<(.*)>; rel="next"/.exec(page.headers.link);
   assert.equal((await ask({ url }, 'GET', next)).json().length, 1);
-  for (const path of ['large', 'odd']) await ask({ url }, 'DELETE', `/v1/collections/${path}`);
+  for (const path of ['large', 'odd']) await ask({ url }, 'DELETE', `/v1/collections/${path}?drop=true`);
 
   // A token gets through: with this one a write is refused.
   const { token } = (await ask({ url }, 'POST', '/v1/tokens', { body: { name: 'reader', may: 'read' } })).json();
@@ -233,7 +233,7 @@ async function checkLongLinks(url) {
       assert.deepEqual(await (await fetch(url + next)).json(), [{ id: '2' }]);
     }
   }
-  await ask({ url }, 'DELETE', '/v1/collections/long');
+  await ask({ url }, 'DELETE', '/v1/collections/long?drop=true');
 }
 
 for (const [name, start] of Object.entries(SERVERS)) {
@@ -276,7 +276,7 @@ for (const [name, start] of Object.entries(SERVERS)) {
     const origins = start('127.0.0.1');
     const [, url] = origins;
     for (const place of [url, ...nodes.map((node) => node.url)]) await takesWrites(place);
-    await ask(cluster.leader, 'DELETE', '/v1/collections/items');
+    await ask(cluster.leader, 'DELETE', '/v1/collections/items?drop=true');
     await checkRequests(url);
 
     const context = { ignoreHTTPSErrors: true };
@@ -309,7 +309,7 @@ for (const [name, start] of Object.entries(SERVERS)) {
     await console.getByText('Mast').first().waitFor();
     for (const page of pages) assert.equal(await page.getByText('Trying again').count(), 0);
 
-    await ask(cluster.leader, 'DELETE', '/v1/collections/items');
+    await ask(cluster.leader, 'DELETE', '/v1/collections/items?drop=true');
     await show(pages, []);
   });
 }

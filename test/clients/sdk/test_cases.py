@@ -185,7 +185,7 @@ def test_live_list(connect, cluster, proxy, name):
     cluster.leader.put("c", '{"open":false}', name)
     cluster.leader.put("b", '{"open":false}', name)
     assert shown() == ["a"]
-    cluster.leader.request("DELETE", f"/v1/collections/{name}")
+    cluster.leader.request("DELETE", f"/v1/collections/{name}?drop=true")
     assert shown() == []
 
 

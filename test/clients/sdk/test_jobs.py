@@ -263,7 +263,7 @@ def test_live_lists_share_one_poll(connect, cluster, language, proxy, name):
     node.put("d", "{}", other)
     assert shown(client, 1) == {"other": ["c", "d"]}
     wait_until("the poll that fails", lambda: not proxy.rules)
-    node.request("DELETE", f"/v1/collections/{name}")
+    node.request("DELETE", f"/v1/collections/{name}?drop=true")
     assert shown(client, 2) == {"open": [], "closed": []}
     assert language not in SHARING or all(poll == {name, other} for poll in polls)
 

@@ -122,7 +122,7 @@ def test_a_long_window_is_filled_up(connect, cluster, name, is_dropped):
         if "since=" in request and not done:
             done.append(request)
             if is_dropped:
-                node.request("DELETE", f"/v1/collections/{name}")
+                node.request("DELETE", f"/v1/collections/{name}?drop=true")
             else:
                 write(node, name, {f"{n:03}": None for n in range(70)})
             node.put("999", "{}", name)

@@ -120,7 +120,7 @@ def test_a_replay_gives_the_own_result_of_the_operation(connect, cluster, name, 
     call, _ = methods_of(connect([proxy]), name)
     call("index", "email", unique=True)
     for create in ({"n": 1}, {"n": 2}):
-        proxy.once(COMMIT, lambda: cluster.leader.request("DELETE", f"/v1/collections/{name}"))
+        proxy.once(COMMIT, lambda: cluster.leader.request("DELETE", f"/v1/collections/{name}?drop=true"))
         assert call("upsert", ADA, create=create, update=COUNT)["n"] == create["n"]
     assert stored(cluster, name) == [] and operations_sent(proxy) == ["upsert"] * 4
 

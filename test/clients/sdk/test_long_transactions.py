@@ -41,7 +41,7 @@ def test_requests_do_not_grow_beside_other_writes(connect: Any, cluster: Any, pr
 def test_the_next_read_finds_that_an_omitted_one_has_changed(connect: Any, cluster: Any, name: str) -> None:
     changes = [
         ("PUT", "/new", {"mail": "m5"}), ("PUT", "/own5", {"n": 1}), ("PATCH", "/a", {"mail": "moved"}),
-        ("DELETE", "/a", None), ("DELETE", "/b", None), ("DELETE", "", None),
+        ("DELETE", "/a", None), ("DELETE", "/b", None), ("DELETE", "?drop=true", None),
     ]
     client = connect()
     for i, (method, path, document) in enumerate(changes):
@@ -64,7 +64,7 @@ def test_reads_of_related_documents_are_omitted_until_one_changes(
         (lambda n: client.begin("tx", "get", boats, n, join={"oars": link}), ("PUT", f"{oars}/new", {"boat": 5})),
         (lambda n: client.begin("tx", "count", boats, {"id": n, "$has": link}), ("DELETE", f"{oars}/6")),
         (lambda n: client.begin("tx", "list", oars, {"id": n}, expand={"boat": boats}), ("DELETE", f"{boats}/7")),
-        (lambda n: client.begin("tx", "get", boats, n, join={"oars": link}), ("DELETE", oars)),
+        (lambda n: client.begin("tx", "get", boats, n, join={"oars": link}), ("DELETE", f"{oars}?drop=true")),
     ]
     fill(cluster.leader, boats, [{"id": n} for n in range(24)])
     fill(cluster.leader, oars, [{"id": n, "boat": n} for n in range(24)])

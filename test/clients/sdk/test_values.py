@@ -208,7 +208,7 @@ UNDERSTOOD = [
 
 def fill(cluster, name):
     """Makes DOCUMENTS the collection's only documents."""
-    cluster.leader.request("DELETE", f"/v1/collections/{name}")
+    cluster.leader.request("DELETE", f"/v1/collections/{name}?drop=true")
     operations = [{"method": "post", "path": name, "body": document} for document in DOCUMENTS]
     assert cluster.leader.request("POST", "/v1/transactions", json.dumps({"operations": operations})).status == 200
 

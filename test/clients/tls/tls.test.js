@@ -223,7 +223,7 @@ async function serve(t, name) {
 
 test('pages that come by HTTPS', { timeout: LIMIT_MS }, async (t) => {
   const { leader } = cluster;
-  await ask(leader, 'DELETE', ITEMS);
+  await ask(leader, 'DELETE', `${ITEMS}?drop=true`);
   const small = await open(t, await serve(t, 'index.html'));
   await small.getByPlaceholder('A new item').fill('Oar');
   await press(small, 'Add');

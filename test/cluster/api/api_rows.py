@@ -321,8 +321,8 @@ DELETES = [
     Row("delete later", "DELETE", DOCUMENT + "?expires_in=100", 400, "invalid_parameter", shows="expires_in.*from 1 to",
         is_refused_anywhere=True),
     Row("delete by filter", "DELETE", COLLECTION + "?n:eq=1&limit=all", 200, shows=r'^\{"changed":1\}$'),
-    Row("drop", "DELETE", COLLECTION, 204, shows="^$"),
-    Row("drop of nothing", "DELETE", COLLECTION, 204, makes=None),
+    Row("drop", "DELETE", COLLECTION + "?drop=true", 204, shows="^$"),
+    Row("drop of nothing", "DELETE", COLLECTION + "?drop=true", 204, makes=None),
     Row("delete without an id", "DELETE", COLLECTION + "/", 400, "invalid_id", is_refused_anywhere=True),
 ]  # fmt: skip
 

@@ -38,7 +38,7 @@ WRITES = {  # some write of each kind: method, path, body
     "PUT": lambda body="{}", name="d": ("PUT", f"{COLLECTION}/{name}", body),
     "PATCH": lambda body="{}", name="d": ("PATCH", f"{COLLECTION}/{name}", body),
     "DELETE": lambda body=None, name="d": ("DELETE", f"{COLLECTION}/{name}", None),
-    "drop": lambda body=None, name=None: ("DELETE", "/v1/collections/empty", None),
+    "drop": lambda body=None, name=None: ("DELETE", "/v1/collections/empty?drop=true", None),
     "claim": lambda body="{}", name="d": ("PATCH", f"{COLLECTION}?id={name}&limit=1", body),
     "transaction": lambda body="{}", name="d": ("POST", TRANSACTIONS, TRANSACTION % (name, body)),
 }

@@ -72,7 +72,7 @@ def test_whoever_follows_is_told(shared_trio):
         assert events.changes() == [written("follow", "a", second, left=7)]
         gone = {"collection": "follow", "id": "a", "revision": second}
         assert few.changes() == [{**gone, "left": True}]
-        assert leader.request("DELETE", "/v1/collections/follow").status == 204
+        assert leader.request("DELETE", "/v1/collections/follow?drop=true").status == 204
         for stream in (events, few):
             (dropped,) = stream.changes()
             assert dropped.pop("revision") > second

@@ -55,7 +55,7 @@ def test_they_survive_a_drop_and_a_recovery(node):
     for kind in ("search", "order", "nine"):
         declare(node, kind)
     before = lines_of(node)
-    assert node.put("a", "{}").status == 201 and node.request("DELETE", ITEMS).status == 204
+    assert node.put("a", "{}").status == 201 and node.request("DELETE", ITEMS + "?drop=true").status == 204
     revision = node.view()["commit"]
     assert node.put("late", "{}").status == 201 and node.stop() == 0
     history = run(node.folder, "history", "--data-dir", node.data_dir, status=0).stdout

@@ -312,5 +312,5 @@ def test_filters_and_groups_agree_with_sqlite(shared_trio, seed):
         for path in (plain, indexed):
             assert list(actual_groups(get(node, path, parameters + choice), groups, total)) == page, parameters + choice
 
-    for path in (*indexes, plain, indexed):
+    for path in (*indexes, plain + "?drop=true", indexed + "?drop=true"):
         assert leader.request("DELETE", path).status == 204

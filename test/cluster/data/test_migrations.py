@@ -120,7 +120,7 @@ def test_old_names_are_refused_with_the_new_one(users: Table) -> None:
 
 def test_dependents_move_without_documents(users: Table) -> None:
     users.add_dependents()
-    users.send("DELETE")
+    users.send("DELETE", "?drop=true")
     assert users.set(NEW, "").status == 200 and "unfinished" not in users.marks()
     users.check_moved_dependents()
 
@@ -167,7 +167,7 @@ def test_values_are_frozen_until_all_are_moved(users: Table) -> None:
         users.send("PATCH", "/a", {"email": "b@x"}), users.send("PATCH", "?id:eq=a&limit=all", {"email": None}),
         users.commit("put", body={}), users.commit("put", writes=[put, patch]), users.restore(saved),
         users.commit("put", writes=[{"method": "delete"}, patch]), parents.send("DELETE", "/a@x"),
-        parents.send("DELETE"), parents.send("DELETE", "?id:eq=a@x&limit=all"),
+        parents.send("DELETE", "?drop=true"), parents.send("DELETE", "?id:eq=a@x&limit=all"),
         *(users.node.request("POST", "/v1/reads", json.dumps({"reads": [read]})) for read in reads),
     ):
         assert b"field_being_filled" in answer.body, answer
@@ -229,7 +229,7 @@ def test_an_older_backup_gets_the_new_names(users: Table) -> None:
     for path in ("references/mail", "search/current", *(f"indexes/{name}" for name in users.indexes())):
         assert users.send("DELETE", f"/{path}").status == 204
     users.set(NEW)
-    users.send("DELETE")
+    users.send("DELETE", "?drop=true")
     report = users.restore(saved).json()
     assert report["migrated_tables"] == {users.name: {"removed_values": 2, "moved_values": 2}}
     assert (report["schema_outcomes"], users.all()) == ({users.name: "kept"}, AFTER)

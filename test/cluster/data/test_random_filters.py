@@ -170,7 +170,7 @@ def test_filters_agree_with_the_model(make_cluster, measured):
                 except AssertionError as error:
                     raise AssertionError(f"seed {SEED}, {collection}, {indexes}: {filter}") from error
         for copy in COPIES:
-            assert node.request("DELETE", f"{COLLECTIONS}{copy}{number}").status < 300
+            assert node.request("DELETE", f"{COLLECTIONS}{copy}{number}?drop=true").status < 300
         # A drop leaves the indexes, and a cluster has at most 1,024.
         for fields in {index.partition("?")[0] for index in indexes}:
             assert node.request("DELETE", f"{COLLECTIONS}indexed{number}/indexes/{fields}").status < 300

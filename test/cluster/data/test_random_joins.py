@@ -395,7 +395,7 @@ def compare_round(cluster: Cluster, sql: Sql, number: int, seen: Counter) -> Non
         for name in database:
             for copy in COPIES:
                 at_leader.request("DELETE", f"/v1/collections/{copy}_{name}/schema/current")
-                at_leader.request("DELETE", f"/v1/collections/{copy}_{name}")
+                at_leader.request("DELETE", f"/v1/collections/{copy}_{name}?drop=true")
         for index in leader.get("/v1/indexes").json():
             at_leader.request("DELETE", f"/v1/collections/{index['collection']}/indexes/{index['member']}")
 

@@ -275,7 +275,7 @@ class Round:
 
     def try_drop(self) -> bool:
         name = self.r.choice(self.names)
-        return self.agree(self.send("DELETE", name), self.oracle.drop(name), ("still_referenced",))
+        return self.agree(self.send("DELETE", name + "?drop=true"), self.oracle.drop(name), ("still_referenced",))
 
     # ---- The comparison
 

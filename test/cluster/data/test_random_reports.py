@@ -427,7 +427,7 @@ def compare_round(node: Node, sql: Sql, number: int, seen: Counter) -> None:
     for name in names:
         for copy in COPIES:
             node.request("DELETE", f"/v1/collections/{copy}_{name}/schema/current")
-            node.request("DELETE", f"/v1/collections/{copy}_{name}")
+            node.request("DELETE", f"/v1/collections/{copy}_{name}?drop=true")
     for index in node.get("/v1/indexes").json():
         node.request("DELETE", f"/v1/collections/{index['collection']}/indexes/{index['member']}")
 

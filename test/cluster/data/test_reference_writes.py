@@ -32,7 +32,7 @@ def db(node: Node) -> Iterator[Database]:
     for reference in node.get("/v1/references").json():
         assert database.delete("{collection}/references/{field}".format(**reference)).status == 204
     for name in ("lists", "cards", "notes", "pins"):
-        assert database.delete(name).status == 204
+        assert database.delete(f"{name}?drop=true").status == 204
         database.delete(f"{name}/schema/current")
 
 
@@ -107,7 +107,7 @@ def test_values_and_paths(db: Database) -> None:
 def test_only_surviving_children_refuse(db: Database) -> None:
     db.refer("pins", "card", "cards", "refuse")
     db.put("pins/p", {"card": "a", "list": 1})
-    for path in ("lists/1", "lists?id:eq=1&limit=1", "lists?id:eq=1&limit=all&dry_run=true", "cards"):
+    for path in ("lists/1", "lists?id:eq=1&limit=1", "lists?id:eq=1&limit=all&dry_run=true", "cards?drop=true"):
         problem = db.delete(path).json()
         assert (problem["status"], problem["code"], problem["other_id"]) == (409, "still_referenced", "p")
     assert cause(db.transact(("delete", "lists/2"), ("delete", "lists/1"))) == (1, "still_referenced")
@@ -210,9 +210,9 @@ def test_parents_cannot_expire(db: Database) -> None:
 def test_a_drop_never_cascades(db: Database) -> None:
     db.refer("lists", "within", "lists", "refuse")
     db.put("lists/2", {"within": 1})
-    assert db.delete("lists").code == "still_referenced"
+    assert db.delete("lists?drop=true").code == "still_referenced"
     db.put("cards/a", {"list": None})
-    dropped = db.delete("lists")
+    dropped = db.delete("lists?drop=true")
     assert dropped.status == 204 and dropped.header("coracle-revision-before")
 
 
@@ -236,7 +236,7 @@ def test_a_limited_token_changes_and_reads_nothing_foreign(db: Database) -> None
         paths = ("lists/2", bulk + "1", bulk + "all&atomic=false", bulk + "all&dry_run=true")
         for answer in [*map(limited.delete, paths), limited.transact(("delete", "lists/2"))]:
             assert answer.status == status and b"secret" not in answer.body and b"cards" not in answer.body
-    assert b"cards" not in limited.delete("lists").body
+    assert b"cards" not in limited.delete("lists?drop=true").body
     assert db.get("cards/secret")["list"] == 2
     db.refer("notes", "card", "cards")
     limited.put("notes/n", {"card": "secret"})

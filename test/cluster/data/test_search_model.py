@@ -101,7 +101,7 @@ class Collection:
             del self.documents[id]
 
     def drop(self, leader):
-        self.send(leader, "DELETE", self.path)
+        self.send(leader, "DELETE", self.path + "?drop=true")
         self.documents.clear()
 
     # ---- Searches
@@ -276,7 +276,7 @@ def test_a_restore_and_a_recovery_bring_back_the_same_matches(make_cluster):
     assert other.request("POST", "/v1/collections", backup, {"Content-Type": NDJSON}).status == 200
 
     revision = node.view()["commit"]
-    for path in (collections[0].path, f"{collections[1].path}/search/current"):
+    for path in (f"{collections[0].path}?drop=true", f"{collections[1].path}/search/current"):
         assert node.request("DELETE", path).status == 204
     assert node.stop() == 0
     run(node.folder, "recover", node.data_dir, "--until", str(revision), "--yes", status=0)

@@ -91,7 +91,7 @@ def test_the_counter_starts_behind_the_greatest_id_and_never_goes_back(plain: Ta
     plain.send("DELETE", "/50")
     assert plain.send("PUT", "/900", {}, {"If-Match": "*"}).status == 412
     assert plain.post() == 51
-    plain.send("DELETE")
+    plain.send("DELETE", "?drop=true")
     plain.send("DELETE", "/schema/current")
     assert plain.reserve().code == "not_serial"
     plain.declare(FIELDS)
@@ -206,7 +206,7 @@ def test_a_restore_raises_the_counter_first_and_never_lowers_it(make_cluster: Ma
     assert '"counter":20' in backup(target.node)
     assert restore(target.node, text).status == 200
     assert target.post() == 21
-    target.send("DELETE")
+    target.send("DELETE", "?drop=true")
     assert restore(target.node, text).status == 200
     assert target.post() == 22
 
@@ -232,7 +232,7 @@ def test_both_spellings_of_an_id_name_the_document(plain: Table) -> None:
 
     for level in ("strict", "table"):
         for kind, stored, asked in (("string", str, int), ("integer", int, str)):
-            plain.send("DELETE")
+            plain.send("DELETE", "?drop=true")
             plain.declare({"id": {"type": kind}}, f"{level}=true")
             plain.add_all({"id": stored(n)} for n in (1, 2, 10))
             assert matches(asked(2)) == matches({"in": [asked(n) for n in range(2, 9)]}) == [2]

@@ -129,7 +129,7 @@ def test_each_kind_of_write_converts_a_time_with_a_zone_and_refuses_one_without(
     for write in writes_of("created", "2026-04-01T14:00:00+03:00"):
         send(leader, *write)
         times = [document["created"] for document in send(leader, "GET", "kept").json()]
-        send(leader, "DELETE", "kept")
+        send(leader, "DELETE", "kept?drop=true")
         send(leader, "PUT", "kept/a", KEPT)
         assert "2026-04-01T11:00:00.000Z" in times, write
 

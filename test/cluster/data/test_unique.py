@@ -161,7 +161,7 @@ def test_commands_keep_uniqueness(make_cluster, tmp_path):
     run(tmp_path, "backup", tmp_path / "backup", "--node", node.address, *secret, status=0)
     until = node.view()["applied"]
     assert node.request("DELETE", INDEX).status == 204
-    assert node.request("DELETE", USERS).status == 204
+    assert node.request("DELETE", USERS + "?drop=true").status == 204
     restored = run(tmp_path, "restore", tmp_path / "backup", "--node", node.address, *secret, status=0)
     assert "token" not in restored.stdout + restored.stderr
     assert_taken(node, 3)

@@ -24,7 +24,14 @@ class Break(NamedTuple):
     step: str  # a sentence of CHANGELOG.md, from above the last release's section
 
 
-BREAKS: list[Break] = []
+BREAKS = [
+    Break(
+        "../test/clients/javascript/docs_client.test.js",  # it empties the cluster between two pages
+        "await remove(name);",
+        "await remove(`${name}?drop=true`);",
+        "Add `?drop=true` to each `DELETE` that drops a collection.",
+    ),
+]
 
 ROOT = Path(__file__).resolve().parents[3]
 PYTEST = [sys.executable, "-B", "-m", "pytest", "-q", "-rfEs"]

@@ -555,6 +555,6 @@ def test_the_page(start, kind):
         node.kill()
         node.wipe()
     follow(blocks_n=2)
-    assert follow().request("DELETE", "/v1/collections/items").status == 204
+    assert follow().request("DELETE", "/v1/collections/items?drop=true").status == 204
     follow()
     assert blocks == []

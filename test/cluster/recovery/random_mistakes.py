@@ -120,7 +120,7 @@ def drop(dice, _, as_command):
     writes = deletes(f"{collection}/*")
     if as_command:
         return Mistake(["drop", collection, "--yes"], writes=writes)
-    return http("DELETE", collection, writes=writes)
+    return http("DELETE", collection + "?drop=true", writes=writes)
 
 
 def load(dice, node, as_command):

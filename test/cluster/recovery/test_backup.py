@@ -31,7 +31,7 @@ def hash_of(node):
 
 
 def drop(node, collection):
-    assert curl("-X", "DELETE", f"{node.url}{ALL}/{collection}") == b""
+    assert curl("-X", "DELETE", f"{node.url}{ALL}/{collection}?drop=true") == b""
 
 
 def post_backup(node, data, query=""):

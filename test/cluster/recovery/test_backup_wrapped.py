@@ -12,7 +12,7 @@ def test_the_advice_repairs_the_file(make_cluster: Maker, tmp_path: Path) -> Non
     node = make_cluster(1).start().wait_leader()
     assert node.put("oar", "{}").status == 201
     backup = run(tmp_path, "backup", "--node", node.address, status=0).stdout
-    assert node.request("DELETE", "/v1/collections/items").status == 204
+    assert node.request("DELETE", "/v1/collections/items?drop=true").status == 204
     file = tmp_path / "FILE"
     file.write_text(f"starting\n\n{backup}exit code: 0\n")
     restore = ["restore", "--node", node.address]

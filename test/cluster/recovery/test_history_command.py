@@ -44,7 +44,7 @@ def test_many_changes_are_few_rows(make_cluster):
     lines = "".join(f'{{"id":"d{number}","price":1}}\n' for number in range(1000))
     assert node.request("POST", ITEMS, lines, {"Content-Type": NDJSON}).status == 200
     assert node.request("PATCH", f"{ITEMS}?price:eq=1&limit=all", '{"price":0}').json() == {"changed": 1000}
-    drop = int(node.request("DELETE", ITEMS).header("coracle-revision"))
+    drop = int(node.request("DELETE", ITEMS + "?drop=true").header("coracle-revision"))
     last = [node.put(f"n{number}", "{}").revision for number in range(30)][-1]
     wait_noted(node, "items", last)
 
@@ -163,7 +163,7 @@ def test_recover_takes_a_time(make_cluster):
     kept = node.put("a", "{}").revision
     wait_noted(node, "items", kept)
     between = time.time()
-    wait_noted(node, "items", int(node.request("DELETE", ITEMS).header("coracle-revision")))
+    wait_noted(node, "items", int(node.request("DELETE", ITEMS + "?drop=true").header("coracle-revision")))
 
     def recover(until, status, into="to", **environment):
         words = ["recover", node.data_dir, "--until", until, "--into", node.folder / into]

@@ -84,7 +84,7 @@ def test_bytes_cut_it_short_and_off_deletes_it(node):
 def test_the_moment_before_a_drop_stays_beyond_the_bytes(node):
     """Goal: the node recognises the drop by itself, and still knows of it after a restart with a lower bound."""
     assert node.put("oar", "{}", "items").status == 201
-    assert node.request("DELETE", "/v1/collections/items").status == 204
+    assert node.request("DELETE", "/v1/collections/items?drop=true").status == 204
     before = node.view()["commit"] - 1
     write(node, 2 * SEGMENT_BYTES // MIB)
     restart(node, "--history-bytes", str(MIB))

@@ -39,7 +39,7 @@ def test_a_dropped_collection_comes_back(make_cluster):
     for number in range(50):
         assert leader.put(f"d{number}", json.dumps({"price": 0.10, "number": number})).status == 201
     kept = wait_same(cluster.nodes)
-    assert leader.request("DELETE", "/v1/collections/items").status == 204
+    assert leader.request("DELETE", "/v1/collections/items?drop=true").status == 204
     assert leader.put("d7", '{"late":true}').status == 201
     wait_same(cluster.nodes)
     until = drop_revision(follower)
@@ -65,7 +65,7 @@ def test_in_place(make_cluster):
     node = cluster.wait_leader()
     assert node.put("a", '{"n":1}').status == 201
     kept = documents(node)
-    assert node.request("DELETE", "/v1/collections/items").status == 204
+    assert node.request("DELETE", "/v1/collections/items?drop=true").status == 204
     assert "--into" in coracle(node, "recover", node.data_dir, "--until", 1, status=1).stderr  # it runs
     assert node.stop() == 0
     until = drop_revision(node)

@@ -185,7 +185,7 @@ def test_more_children_than_the_node_can_hold_come_before_their_parents(node: No
     assert rejections_of(node, backup) == {}
 
     for collection in ("cards", "lists"):
-        send(node, "DELETE", collection, 204)
+        send(node, "DELETE", collection + "?drop=true", 204)
     send(node, "DELETE", REFERENCE, 204)
     assert rejections_of(node, backup) == {} and "unverified" not in send(node, "GET", REFERENCE, 200)
 

@@ -85,7 +85,7 @@ def test_the_same_bytes_come_back(node):
         "large": head + "x" * (2**20 - len(head) - 2) + '"}',
     } | {f"plain{number}": "{ }" for number in range(5)}
     stored = {name: ok(node.put(name, body.encode())).body for name, body in bodies.items()}
-    before = revision_before(node, "DELETE", ITEMS)
+    before = revision_before(node, "DELETE", ITEMS + "?drop=true")
     assert node.wait_logged(rf"run 'coracle undo {before + 1}'")
 
     shown = run(node.folder, *words(node, "items", "--to", before, "--dry-run"), status=0).stdout
@@ -100,7 +100,7 @@ def test_the_same_bytes_come_back(node):
 
 def test_a_document_that_is_too_large_now(node):
     before = fill(node, {"a": 1, "b": "x" * 5000, "c": 1})
-    ok(node.request("DELETE", ITEMS))
+    ok(node.request("DELETE", ITEMS + "?drop=true"))
     node.stop()
     node.options.append("--max-document-bytes=4096")
     node.start().wait_ready()
@@ -115,7 +115,7 @@ def test_a_schema_stops_only_its_violators(make_cluster):
     schema = '{"properties":{"n":{"type":"integer"}}}'
     ok(node.request("PUT", ITEMS + "/schema/current?existing=keep", schema))
     wait_until("a snapshot", lambda: ok(node.put("a", schema, "other")) and any(node.data_dir.glob("snapshot/[0-9]*")))
-    before = revision_before(node, "DELETE", ITEMS)
+    before = revision_before(node, "DELETE", ITEMS + "?drop=true")
     counts = undo(node, "items", "--to", before, "--until", before + 1, status=4)
     assert (counts["written"], counts["rejected"], list(counts["failures"])) == (2, 1, ["b"]), counts
 
@@ -128,11 +128,11 @@ def test_a_schema_stops_only_its_violators(make_cluster):
 def test_an_undo_waits_for_space(make_cluster):
     node = make_cluster(1, ["--max-data-bytes=100000"]).start().wait_leader()
     fill(node, {f"d{n}": "x" * 200 for n in range(300)})
-    before = revision_before(node, "DELETE", ITEMS)
+    before = revision_before(node, "DELETE", ITEMS + "?drop=true")
     ok(node.put("large", json.dumps({"x": "x" * 60000}), "other"))
     terminal = Terminal(node.folder, *words(node, "items", "--to", before, "--yes", "--timeout=1h"))
     wait_until("the undo waits", lambda: "waiting for space" in terminal.read())
-    ok(node.request("DELETE", collection_path("other")))
+    ok(node.request("DELETE", collection_path("other") + "?drop=true"))
     assert terminal.end(b"")[0] == 0 and "Written: 300 of 300." in terminal.text, terminal.text
 
 
@@ -216,7 +216,7 @@ def test_a_write_that_looks_like_the_bulk_change_stays(node, index, size):
 
 def test_a_copy_of_the_data_directory_is_enough(node, tmp_path):
     before = fill(node, {"a": 1, "b": 1})
-    ok(node.request("DELETE", ITEMS))
+    ok(node.request("DELETE", ITEMS + "?drop=true"))
     node.stop()
     shutil.copytree(node.data_dir, tmp_path / "copy")
     node.start()
@@ -232,7 +232,7 @@ def test_deadlines_are_absolute(node):
     for name, seconds in (("short", 1), ("long", 1000), ("lock", 1000)):
         ok(node.request("PUT", f"{ITEMS}/{name}?expires_in={seconds}", "{}"))
     written_ms = node.view()["clock_ms"]
-    before = revision_before(node, "DELETE", ITEMS)
+    before = revision_before(node, "DELETE", ITEMS + "?drop=true")
     wait_until("the clock has advanced", lambda: node.view()["clock_ms"] > written_ms + 2100)
     held = ok(node.request("PUT", f"{ITEMS}/lock?expires_in=5000", '{"holder":"other"}')).body
 
@@ -249,7 +249,7 @@ def test_a_restart_revives_no_expired_document(node):
     """Goal: the cluster clock loses the time since the drop, and the node's notes make up for it."""
     ok(node.request("PUT", f"{ITEMS}/long?expires_in=1000", "{}"))
     before = ok(node.request("PUT", f"{ITEMS}/short?expires_in=2", "{}")).header("coracle-revision")
-    ok(node.request("DELETE", ITEMS))
+    ok(node.request("DELETE", ITEMS + "?drop=true"))
 
     def is_overdue():
         """The node takes notes only while there are writes, and does not count a time in which it stood still."""
@@ -306,7 +306,7 @@ def test_what_stops_an_undo(make_cluster):
     cluster = make_cluster(1).start()
     node, stranger = cluster.wait_leader(), make_cluster(1).start().wait_leader()
     fill(node, {f"d{n}": "x" * 1000 for n in range(1000)})
-    before = revision_before(node, "DELETE", ITEMS)
+    before = revision_before(node, "DELETE", ITEMS + "?drop=true")
 
     def refusal(status, *arguments, **settings):
         return run(node.folder, *words(node, "--yes", *arguments), status=status, **settings).stderr
@@ -401,7 +401,7 @@ def test_a_drop_and_a_wrong_patch_are_undone(make_cluster, tmp_path, measured):
     slack_s = time.monotonic() - began + 2  # the witness was written last
     original = saved_documents(leader)
 
-    before_drop = revision_before(leader, "DELETE", collection_path("dropped"))
+    before_drop = revision_before(leader, "DELETE", collection_path("dropped") + "?drop=true")
     everything = collection_path("patched", "id:exists=true&limit=all")
     before_patch = revision_before(leader, "PATCH", everything, '{"number":0}')
     write_until_snapshots(leader, host, 10)

@@ -54,7 +54,7 @@ def test_each_route_names_its_request_and_token(make_cluster):
         ("patch-by-filter", "PATCH", ITEMS + "?filter=body&limit=all", '{"filter":{"n":3},"patch":{"n":4}}'),
         ("delete-by-filter", "DELETE", ITEMS + "?id:eq=d&limit=all", None),
         ("delete-by-filter", "DELETE", ITEMS + "?filter=body&limit=all", '{"filter":{"id":"e"}}'),
-        ("drop", "DELETE", ITEMS + "?wait_ms=5000", None),
+        ("drop", "DELETE", ITEMS + "?drop=true&wait_ms=5000", None),
     ]
     for _, method, path, body, *media in requests:
         ok(node.request(method, path, body, headers | {"Content-Type": media[0]} if media else headers))

@@ -146,7 +146,7 @@ class Story:
         self.send("intern", "POST", "/v1/collections?existing=replace", backup)
 
     def drop(self):
-        self.send("intern", "DELETE", self.items)
+        self.send("intern", "DELETE", self.items + "?drop=true")
 
     def move(self):
         moved, self.ids = self.ids[:64], self.ids[64:]

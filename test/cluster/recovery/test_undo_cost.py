@@ -75,7 +75,7 @@ def measure_all_forms(node: Node) -> dict[str, int]:
     then = f"@{time.time():.3f}"
     deletion = number_of(ask(node, "DELETE", "collections/notes?n:eq=1&limit=all"))
     ask(node, "PUT", "collections/drafts/a", {})
-    drop = number_of(ask(node, "DELETE", "collections/drafts"))
+    drop = number_of(ask(node, "DELETE", "collections/drafts?drop=true"))
     catch_up(node)
     forms: dict[str, list[object]] = {
         "a number": ["undo", deletion, "--dry-run"],
@@ -158,7 +158,7 @@ def write_everywhere(node: Node, n: int, method: str, headers: dict[str, str] | 
 
 def drop_all(node: Node, n: int, headers: dict[str, str] | None) -> int:
     with node.connect() as connection:
-        answers = [connection.request("DELETE", f"/v1/collections/c{i}", None, headers) for i in range(n)]
+        answers = [connection.request("DELETE", f"/v1/collections/c{i}?drop=true", None, headers) for i in range(n)]
     return number_of(answers[-1])
 
 

@@ -284,7 +284,7 @@ def test_a_limited_token_changes_no_foreign_declaration(node: Node) -> None:
 def test_a_schema_of_the_mistake_that_rejects_old_documents(node: Node) -> None:
     """Goal: the plain undo names the option, which also takes a changed type back."""
     people = People(node)
-    people.db.delete("people")
+    people.db.delete("people?drop=true")
     people.declare(PERSON | {"phone": {"type": "integer"}})
     people.db.put("people/p1", {"name": "N1", "phone": 5551})
     shown = people.undo("people", "--to", people.to, status=CONFLICT)

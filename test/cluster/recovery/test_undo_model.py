@@ -164,7 +164,7 @@ class Story:
         present, kind = sorted(self.model.documents), self.random.random()
         least = 32 if self.is_unique else 2
         if kind < drops:
-            self.send("DELETE")
+            self.send("DELETE", "?drop=true")
         elif kind < 0.6 and len(present) >= least:
             last = self.random.choice(present[least - 1:])
             self.send("PATCH", f"?id:lte={last}&limit=all&{self.expiry()}", self.patch(list(VALUES)[:-1]), MERGE)

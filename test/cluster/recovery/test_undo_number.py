@@ -78,7 +78,7 @@ def test_a_declaration_in_the_middle_of_the_change_stays(node):
     before = state_of(node)
     first = number_of(job.delete("customers/indexes/email"))
     db.put("customers/indexes/email,last")
-    middle = number_of(job.delete("people"))
+    middle = number_of(job.delete("people?drop=true"))
     db.put("notes/b", {})
     last = number_of(job.delete("people/schema/current"))
     plans = {undo(node, number, "--dry-run", "--output=json") for number in (first, middle, last)}
@@ -123,7 +123,7 @@ def test_single_requests_have_numbers(node):
     assert state_of(node) == before
 
 
-@pytest.mark.parametrize("path", ["people/p1", "customers/1", "notes"])
+@pytest.mark.parametrize("path", ["people/p1", "customers/1", "notes?drop=true"])
 def test_the_replay_of_a_delete_has_its_number(node, path):
     first, replay = (node.request("DELETE", f"/v1/collections/{path}", None, {"Idempotency-Key": "k"}) for _ in "12")
     assert replay.header("idempotency-replayed") == "true" and number_of(replay) == number_of(first)
@@ -152,7 +152,7 @@ def test_the_json_history_of_a_collection_has_its_declarations(node):
 
 def test_a_number_is_a_collection_only_beside_to(node):
     db = Database(node)
-    number = number_of(db.delete("people"))
+    number = number_of(db.delete("people?drop=true"))
     db.put(f"{number}/a", {})
     emptied = number_of(db.delete(str(number)))
     assert all("add --to" in undo(node, number, *more, status=USAGE) for more in (["a"], ["--until", emptied]))
@@ -175,7 +175,7 @@ def test_a_period_needs_no_collection(node):
 
 @pytest.mark.parametrize("wrong, cause", [(1_000_000, "is not in this node's history"), (1, "neither a document nor")])
 def test_a_wrong_number_leads_to_the_list(node, wrong, cause):
-    number = number_of(Database(node).delete("people"))
+    number = number_of(Database(node).delete("people?drop=true"))
     refusal = undo(node, wrong, status=FAILED)
     advised = shlex.split(refusal.partition("To list the last changes with their numbers, run: ")[2])
     assert cause in refusal and advised[:2] == ["coracle", "undo"]
@@ -220,7 +220,7 @@ def test_a_copy_that_ends_within_the_change(node, tmp_path, copied_n):
     before, job = state_of(node), Database(node).having("Prefer", "change=job")
     single = number_of(Database(node).delete("notes/a"))
     parts = []
-    for path in ("customers/indexes/email", "people/p0", "people", "people/schema/current"):
+    for path in ("customers/indexes/email", "people/p0", "people?drop=true", "people/schema/current"):
         parts.append(number_of(job.delete(path)))
         if len(parts) == copied_n:
             node.stop()
@@ -324,7 +324,7 @@ def test_declarations_around_a_drop_are_named_and_stay(node):
     db.put("people/indexes/name")
     db.put("people/indexes/phone")
     before = number_of(db.delete("people/indexes/name"))
-    drop = number_of(db.delete("people"))
+    drop = number_of(db.delete("people?drop=true"))
     db.delete("customers/indexes/email")
     after = number_of(db.delete("people/schema/current"))
     db.put("people/later", {})
@@ -342,7 +342,7 @@ def migrate_by_hand(db):
 
 
 def drop_by_hand(db):
-    db.having("Prefer", "change=drop").delete("people")
+    db.having("Prefer", "change=drop").delete("people?drop=true")
     db.delete("people/schema/current")
 
 

@@ -18,7 +18,7 @@ def node(make_cluster):
 
 
 def drop(node):
-    return revision_before(node, "DELETE", ITEMS) + 1
+    return revision_before(node, "DELETE", ITEMS + "?drop=true") + 1
 
 
 def take_back(node, revision):

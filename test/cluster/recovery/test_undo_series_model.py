@@ -159,7 +159,7 @@ class Story:
         return Request(operations={(name, WHOLE): constant(None) for name in names})
 
     def drop(self):
-        self.send("DELETE")
+        self.send("DELETE", "?drop=true")
         return Request(operations={(name, WHOLE): constant(None) for name in self.documents}, is_drop=True)
 
     def write(self):

@@ -84,7 +84,7 @@ def test_created_comes_back_and_a_partial_undo_continues(node: Node, is_range: b
     to = write(node, "PUT", "/c?expires_in=900", "{}")
     before = stored(node, "seen")
     write(node, "DELETE", "/a")
-    until = write(node, "DELETE", "")
+    until = write(node, "DELETE", "?drop=true")
     moments = ("--to", to, "--until", until) if is_range else ("--to", to)
 
     assert undo(node, "items", "a", *moments) == {"restore": 1, "written": 1}
@@ -136,7 +136,7 @@ def test_a_filling_is_no_mistake_and_no_later_write(node: Node) -> None:
 def test_a_deletion_before_a_drop_that_was_undone(node: Node) -> None:
     fill(node, {"a": 1, "b": 2})
     deletion = write(node, "DELETE", "/a")
-    drop = write(node, "DELETE", "")
+    drop = write(node, "DELETE", "?drop=true")
     declare(node, paid=PAID, **STAMPS)
     for mistake in (drop, deletion):
         assert undo(node, mistake) == {"restore": 1, "written": 1}
@@ -166,7 +166,7 @@ def lines_with(**fields: Any) -> dict[str, Any]:
 def test_defaults_that_the_table_has_lost_are_left_out(node: Node, form: int) -> None:
     """Goal: for a removed field, also in an array, another type and another enum. Other defaults stay as filled."""
     write(node, "PUT", "/a", '{"n":1.10,"lines":[{"sku":1},{}]}')
-    drop = write(node, "DELETE", "")
+    drop = write(node, "DELETE", "?drop=true")
     declare(node, important=PAID, rank=PAID, paid=PAID, state={"default": "opne"}, lines=lines_with(**{"a/~b": PAID}))
     corrected = {"rank": {"type": "integer", "default": 3}, "state": {"enum": ["open"], "default": "open"}}
     declare(node, urgent=PAID, paid=PAID | {"default": True}, lines=lines_with(), **corrected, **STAMPS)
@@ -182,7 +182,7 @@ def test_without_a_schema_documents_come_back_without_defaults(node: Node, form:
     """Goal: at any depth, with all other bytes, and with a remark that names the way to get them."""
     write(node, "PUT", "/a", '{"n":1.10, "box":{ }, "lines":[{"k":1 },{"paid":true}] }')
     before = node.get(ITEMS).body
-    drop = write(node, "DELETE", "")
+    drop = write(node, "DELETE", "?drop=true")
     inner = {"type": "object", "properties": {"paid": PAID, "sent": PAID, "k": {}}}
     declare(node, paid=PAID, box=inner, lines={"type": "array", "items": inner})
     write(node, "DELETE", "/schema/current")
@@ -249,7 +249,7 @@ def test_the_printed_commands_bring_kept_documents_back(node: Node, kind: str, f
     stamps = STAMPS if kind == "table=true" else {}  # Only a table may declare them.
     declare(node, f"{kind}&existing=keep", mail={"type": "string", "maxLength": 3}, **stamps)
     before, schema = stored(node), node.get(ITEMS + "/schema/current").json()
-    drop = write(node, "DELETE", "")
+    drop = write(node, "DELETE", "?drop=true")
 
     for line in printed_commands(node, *both_forms(drop)[form]):
         run_printed(node, line)
@@ -260,7 +260,7 @@ def test_the_printed_commands_bring_kept_documents_back(node: Node, kind: str, f
 
 def test_a_stored_value_of_a_removed_field_is_not_dropped(node: Node) -> None:
     write(node, "PUT", "/a", '{"legacy":7}')
-    drop = write(node, "DELETE", "")
+    drop = write(node, "DELETE", "?drop=true")
     declare(node, paid=PAID)
     removal, second_undo, declaration = printed_commands(node, drop)
     run_printed(node, removal)
@@ -278,7 +278,7 @@ def test_keep_timestamps_brings_the_same_bytes_back(node: Node, form: int) -> No
     write(node, "PUT", "/b", "{}")
     write(node, "PUT", "/c", "{}")
     before = node.get(ITEMS).body
-    arguments = both_forms(write(node, "DELETE", ""))[form]
+    arguments = both_forms(write(node, "DELETE", "?drop=true"))[form]
     shown = run(node.folder, *words(node, *arguments, "--dry-run"), status=0).stdout
     assert ("--keep-timestamps" in shown) == ("--to" in arguments)  # the number of a drop implies it
 
@@ -309,7 +309,7 @@ def test_keep_timestamps_with_other_writes(node: Node) -> None:
 def test_keep_timestamps_holds_a_dropped_table_only_once(node: Node) -> None:
     declare(node, **STAMPS)
     import_lines(node, "items", (json.dumps({"note": "x" * 20_000}) + "\n").encode() * 300)  # 6 MB
-    drop = write(node, "DELETE", "")
+    drop = write(node, "DELETE", "?drop=true")
     assert undo(node, drop, "--keep-timestamps", "--dry-run", "--replay-mib=10") == {"restore": 300}
 
 

@@ -69,7 +69,7 @@ NEEDS = {
     "GET /v1/collections/{collection}": ("read", "", None, None),
     "POST /v1/collections/{collection}": ("write", "", '{"n":1}', JSON),
     "PATCH /v1/collections/{collection}": ("write", "?n:eq=0&limit=all", '{"n":2}', MERGE),
-    "DELETE /v1/collections/{collection}": ("write", "", None, None),
+    "DELETE /v1/collections/{collection}": ("write", "?drop=true", None, None),
     "GET /v1/collections/{collection}/indexes/{member}": ("read", "", None, None),
     "PUT /v1/collections/{collection}/indexes/{member}": ("write", "", None, None),
     "DELETE /v1/collections/{collection}/indexes/{member}": ("write", "", None, None),
@@ -297,7 +297,7 @@ def test_other_collections_are_not_seen(guarded):
     there is one. Method: what is hidden has the word in it, and no answer may have it."""
     manager, hidden, seen = guarded.manager, "/v1/collections/hidden", []
     for collection in ("items", "carts-1", "hidden"):
-        assert manager.ask("DELETE", f"/v1/collections/{collection}").status in (204, 404)
+        assert manager.ask("DELETE", f"/v1/collections/{collection}?drop=true").status in (204, 404)
     for path in ("hidden/hidden-id", "hidden/b", "hidden-2/c", "items/a", "items/b"):
         assert manager.ask("PUT", f"/v1/collections/{path}", '{"text":"%s"}' % path).status in (200, 201)
     assert manager.ask("PUT", hidden + "/indexes/hidden", headers={"Accept": JSON}).status in (200, 201)
@@ -321,7 +321,7 @@ def test_other_collections_are_not_seen(guarded):
         assert [c.get("id", "reset") for c in told["changes"]] == ["reset", "a", "b"]
         since = f"/v1/changes?wait_ms=0&since={told['position']}"
         assert manager.ask("DELETE", hidden + "/b").status == 204
-        assert manager.ask("DELETE", "/v1/collections/hidden-2").status == 204
+        assert manager.ask("DELETE", "/v1/collections/hidden-2?drop=true").status == 204
         assert ask(user, "GET", since, Accept=JSON).json()["changes"] == []
         assert manager.ask("PUT", "/v1/collections/hidden-2/c", "{}").status == 201
         assert manager.ask("PUT", hidden + "/b", "{}").status == 201

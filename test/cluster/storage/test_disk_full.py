@@ -391,7 +391,7 @@ def test_a_drop_helps_where_no_free_space_is_reported(make_cluster, tmp_path):
         ((node, disk),) = disks.items()
         fill(node)
         assert os.statvfs(disk.point).f_bavail == 0
-        assert node.request("DELETE", "/v1/collections/items").status == 204
+        assert node.request("DELETE", "/v1/collections/items?drop=true").status == 204
         wait_takes_writes([node])
 
 

@@ -86,7 +86,8 @@ def fill_until_hint(cluster: Cluster, nodes: list[Node]) -> None:
 
 
 def drop_and_check(cluster: Cluster) -> None:
-    wait_until("it is dropped", lambda: cluster.wait_leader().request("DELETE", "/v1/collections/logs").status == 204)
+    drop = "DELETE", "/v1/collections/logs?drop=true"
+    wait_until("it is dropped", lambda: cluster.wait_leader().request(*drop).status == 204)
     check_recovered(cluster)
 
 
@@ -130,9 +131,9 @@ def test_references_do_not_bar_the_way_out(make_cluster: Maker, tmp_path: Path) 
         wait_until("it names the references", lambda: HINT + " First remove the references" in advice(node))
         send(node, "PUT", "alerts/references/first?to=logs&on_delete=null", 507)
         for field in ("first", "last"):
-            send(node, "DELETE", "logs", 409)
+            send(node, "DELETE", "logs?drop=true", 409)
             send(node, "DELETE", f"alerts/references/{field}", 204)
-        send(node, "DELETE", "logs", 204)
+        send(node, "DELETE", "logs?drop=true", 204)
         put_until_accepted(cluster.nodes, "order", "{}")
 
 
@@ -146,7 +147,7 @@ def test_many_writers_and_collections_and_a_crash_after_the_drop(make_cluster: M
         with ThreadPoolExecutor(8) as pool:
             assert not all(list(pool.map(lambda number: store(node, "logs", number), range(100))))
         fill_until_hint(cluster, [node])
-        assert node.request("DELETE", "/v1/collections/logs").status == 204
+        assert node.request("DELETE", "/v1/collections/logs?drop=true").status == 204
         node.kill()
         cluster.start().wait_formed()
         check_recovered(cluster)

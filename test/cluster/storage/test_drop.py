@@ -26,7 +26,7 @@ def test_it_is_gone_for_good(make_cluster, tmp_path):
     cluster = make_cluster(3).start()
     leader, (killed, away) = fill(cluster, tmp_path)
     away.kill()
-    assert leader.request("DELETE", collection_path("large")).status == 204
+    assert leader.request("DELETE", collection_path("large") + "?drop=true").status == 204
     killed.kill()
     killed.start()
     away.start()

@@ -200,7 +200,7 @@ def delete_most(client, plan):
     fill_requests.delete_ranks(client, kept, RANKS[int(share * len(RANKS))], RANKS.stop)
     for collection in plan.everything:
         if collection is not kept:
-            answer = client.insist("DELETE", collection.path)
+            answer = client.insist("DELETE", collection.path + "?drop=true")
             assert answer.status == 204, answer
             collection.documents.clear()
     client.begin("writing again")

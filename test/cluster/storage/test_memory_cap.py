@@ -30,7 +30,7 @@ def test_freed_memory_is_used_again_and_the_node_starts_with_what_it_took(make_c
     cap(node, 64)
     cluster.start().wait_leader()
     assert fill(node, "first", 30_000) * 30_000 > 12 * MIB
-    assert node.request("DELETE", collection_path("first")).status == 204
+    assert node.request("DELETE", collection_path("first") + "?drop=true").status == 204
     body = '{"pad":"%s"}' % ("x" * 200_000)
     for number in range(60):
         wait_until("there is room", lambda: node.put(str(number), body, "second").status == 201)

@@ -75,7 +75,7 @@ def test_the_leader_takes_what_a_majority_holds(make_cluster):
     assert refusal.status == 507 and f"which {larger.name} does not have" in refusal.json()["detail"]
     assert write(leader, 0, 300).status == 200
     wait_until("a majority has them", lambda: larger.get(document_path("plans", "299")).status == 200)
-    wait_until("they are deleted", lambda: leader.request("DELETE", "/v1/collections/plans").status == 204)
+    wait_until("they are deleted", lambda: leader.request("DELETE", "/v1/collections/plans?drop=true").status == 204)
     wait_until("writes are back", lambda: write(leader, 0, 1).status == 200)
     assert all(node.is_running for node in cluster.nodes)
 

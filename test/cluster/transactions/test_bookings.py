@@ -154,7 +154,7 @@ class Hotel(Background):
             "delete": ("DELETE", f"{BOOKINGS}?room:lte={room}&limit=all", None, None),
             "patch": ("PATCH", f"{BOOKINGS}?room:gte={room}&checked:eq=true&limit=all", '{"paid":true}', None),
             "index": (self.dice.choice(("PUT", "DELETE")), f"{BOOKINGS}/indexes/room,start", None, None),
-            "drop": ("DELETE", BOOKINGS, None, None),
+            "drop": ("DELETE", BOOKINGS + "?drop=true", None, None),
         }[kind]
 
     def manage(self):
@@ -238,7 +238,7 @@ def test_bookings_while_leaders_are_lost(cluster, measured):
         hotel.wait_for(0 if hotel.changes["drop"] else 1, lambda: hotel.changes["drop"])
     assert hotel.list_stays(leader)
     measured(f"bookings: {CLIENTS} clients, {ROUNDS} leaders lost, seed {SEED}: {hotel.check()}")
-    assert leader.request("DELETE", BOOKINGS).status == 204  # expiry would keep changing the nodes
+    assert leader.request("DELETE", BOOKINGS + "?drop=true").status == 204  # expiry would keep changing the nodes
     wait_same(cluster.nodes)
 
 

@@ -47,7 +47,7 @@ def bearer(token):
 
 def drop(node, *collections):
     for name in collections:
-        assert node.request("DELETE", f"/v1/collections/{name}").status == 204
+        assert node.request("DELETE", f"/v1/collections/{name}?drop=true").status == 204
 
 
 def write_megabytes(node, megabytes):

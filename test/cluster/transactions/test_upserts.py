@@ -122,7 +122,7 @@ def test_a_missing_index_is_named(users):
         assert f"PUT /v1/collections/{users.name}{advice}" in answer.json()["detail"] and users.stored() == []
         users.change("PUT", advice)
         assert users.send(users.operation(key), headers=keyed).status == 200
-        users.change("DELETE", "")
+        users.change("DELETE", "?drop=true")
     for key in ({"a,b": 1}, dict.fromkeys("abcde", 1), {"x" * 300: 1}):
         assert users.refusal(key) == (422, "unique_index_needed")
 
@@ -192,7 +192,7 @@ def test_a_replay_has_the_first_results(users):
 
     firsts = send_all()
     assert [each["status"] for each in firsts[0].json()["results"]] == [200, 200, 201]
-    for change in (("GET", ""), ("PATCH", "?limit=all&email:exists=true", {"n": 9}), ("DELETE", "")):
+    for change in (("GET", ""), ("PATCH", "?limit=all&email:exists=true", {"n": 9}), ("DELETE", "?drop=true")):
         users.change(*change)
         replays = [(each.header("Idempotency-Replayed"), each.body) for each in send_all()]
         assert replays == [("true", each.body) for each in firsts]

@@ -1,7 +1,10 @@
 """Today's nodes and commands in a cluster that has nodes of the last release."""
 
+import itertools
 import re
+from urllib.parse import urlsplit
 
+import client
 import process
 import pytest
 from client import wait_until
@@ -79,6 +82,41 @@ def test_no_node_pretends_to_have_document_locks_before_the_upgrade_is_finished(
     restart_as(cluster, old, BINARY)
     finish_upgrade(old)
     wait_until("locks are granted", lambda: new[1].request(*request).json()["locked"])
+
+
+@WITH_NEW_PROTOCOL
+@pytest.mark.parametrize("mode", ["forward", "redirect"])
+def test_both_forms_drop_until_the_upgrade_is_finished(make_cluster, mode):
+    """Goal: that holds at every new node, whichever release leads, and both forms share their idempotency keys."""
+    cluster = make_cluster(3, [f"--follower-writes={mode}"])
+    start_old_cluster(cluster)
+    old, *new = cluster.nodes
+    for node in new:
+        restart_as(cluster, node, BINARY)
+
+    def drop(node, query, key):
+        headers = {"Idempotency-Key": key}
+        answer = node.request("DELETE", f"/v1/collections/boats{query}", None, headers)
+        if answer.status != 307:
+            return answer
+        url = urlsplit(answer.header("location"))
+        return client.request(url.port, "DELETE", url._replace(scheme="", netloc="").geturl(), None, headers)
+
+    for leader in (old, new[0]):
+        cluster.make_leader(leader)
+        cluster.wait_formed()
+        for node, query in itertools.product(new, ("", "?drop=true", "?drop=true&wait_ms=9000")):
+            assert leader.put("a", "{}", "boats").status == 201
+            assert drop(node, query, f"{leader.name} {node.name} {query}").status == 204
+            assert leader.get("/v1/collections/boats").json() == []
+
+    restart_as(cluster, old, BINARY)
+    finish_upgrade(old)
+    assert cluster.wait_leader().put("a", "{}", "boats").status == 201
+    for node in cluster.nodes:
+        assert "add ?drop=true" in drop(node, "", "bare").json()["detail"]
+        assert drop(node, "?drop=true", f"{old.name} {new[0].name} ").header("idempotency-replayed") == "true"
+    assert old.get("/v1/collections/boats").json() == [{"id": "a"}]
 
 
 @WITH_NEW_PROTOCOL

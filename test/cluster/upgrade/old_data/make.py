@@ -187,7 +187,11 @@ def keyed_writes(part: str) -> list[Write]:
 
 
 def send(node: Node, write: Write, key: str | None = None) -> Answer:
+    """Sends a drop in the form that the cluster takes, so a retry may have another form than its first attempt."""
     method, path, body, headers = write
+    is_drop = method == "DELETE" and re.fullmatch(r"/v1/collections/[^/?]+", path)
+    if is_drop and node.view().get("protocol_version", 0) >= 18:
+        path += "?drop=true"
     headers = {**(JSON if body else {}), **headers, **({"Idempotency-Key": key} if key else {})}
     return node.request(method, path, body.encode() or None, headers)
 
@@ -205,7 +209,7 @@ def fill(node: Node, part: str) -> list[dict[str, object]]:
         node.put(f"{part}-{name}", '{ "kept":\t1e400, "changed": 1 }')
     assert node.request("PATCH", item(f"{part}-a"), '{"changed": null, "new": {"deep": [0.10]}}').status == 200
     assert node.request("DELETE", item(f"{part}-b")).status == 204
-    assert node.request("DELETE", f"/v1/collections/dropped-{part}").status == 204
+    assert send(node, ("DELETE", f"/v1/collections/dropped-{part}", "", {})).status == 204
 
     return send_twice(node, keyed_writes(part), part)
 

@@ -162,7 +162,7 @@ ADVICE_TEST(the_collection_may_be_deleted_while_it_is_sampled) {
   c.keeps_background = true;
   ask(&c, "GET", ITEMS "?to:eq=7", NULL, NULL);
   api_step_background(c.api, c.replica, 10000);
-  ask(&c, "DELETE", ITEMS, NULL, NULL);
+  ask(&c, "DELETE", ITEMS "?drop=true", NULL, NULL);
   assert_int_equal(c.status / 100, 2);
   assert_true(complete_advice());
 }

@@ -861,7 +861,7 @@ static void run_seed(uint64_t seed) {
   for (size_t i = 0; i < LISTS; i++) {
     struct bytes target = {0};
     if (one_in(w, 30)) replace_index(w, below(w, DECLARED));
-    if (i == LISTS * 3 / 4 && one_in(w, 3)) write_both(w, "DELETE", ITEMS, NULL);
+    if (i == LISTS * 3 / 4 && one_in(w, 3)) write_both(w, "DELETE", ITEMS "?drop=true", NULL);
     if (one_in(w, 10))
       compare_exports(w, &target);
     else if (one_in(w, 15))

@@ -107,7 +107,8 @@ static void change_something(void) {
     ask_both("DELETE", target, NULL, NULL);
     break;
   case 1:
-    ask_both("DELETE", collection, NULL, NULL);
+    snprintf(target, sizeof target, "%s?drop=true", collection);
+    ask_both("DELETE", target, NULL, NULL);
     assert_in_range(cached.status, 200, 204);
     import(collection, 0, DOCUMENTS);
     break;

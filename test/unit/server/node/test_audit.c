@@ -81,7 +81,7 @@ TEST(a_flood_is_cut_short_and_hides_no_other_line) {
     ask_as(w, "shop", "DELETE", C "/indexes/%25s", 204);
     if (i == 0) assert_logged(w, "the token shop removes the index %s of c", applied(w, 0) - 1);
     assert_answer(w, 0, "PUT", C "/a", "{}", 201, NULL);
-    ask_as(w, "shop", "DELETE", C, 204);
+    ask_as(w, "shop", "DELETE", C "?drop=true", 204);
   }
   assert_true(world_has_logged(w, 0, "drops the collection c (only one such line a minute follows)"));
   assert_true(world_has_logged(w, 0, "keeps a history (only one such line a minute follows)"));

@@ -25,7 +25,7 @@ TEST(changes_by_filter_and_drops_are_bulk_changes) {
   assert_true(last_is_bulk(w));
   assert_answer(w, 0, "DELETE", C "?id:exists=true&limit=25", NULL, 200, NULL);
   assert_true(last_is_bulk(w));
-  assert_answer(w, 0, "DELETE", C, NULL, 204, NULL);
+  assert_answer(w, 0, "DELETE", C "?drop=true", NULL, 204, NULL);
   assert_true(last_is_bulk(w));
 
   import(w, 3, 50);

@@ -248,7 +248,7 @@ TEST(a_waiting_leader_hands_over_and_a_deletion_brings_it_back) {
   const int leader = world_leader(w);
   WORLD_CHECK(w, leader >= 0 && leader != former);
   assert_answer(w, leader, "GET", COLLECTION "/299", NULL, 200, NULL);
-  assert_answer(w, leader, "DELETE", COLLECTION, NULL, 204, NULL);
+  assert_answer(w, leader, "DELETE", COLLECTION "?drop=true", NULL, 204, NULL);
   for (int i = 0; i < LONG_MS / NEWS_MS; i++)
     keep_measuring(w, former, replica_is_emptied(replica_of(w, former)) ? LIMIT / 2 : MIB);
   assert_int_equal(replica_applied(replica_of(w, former)), replica_applied(replica_of(w, leader)));
@@ -423,7 +423,7 @@ static void shrink_beside_full_follower(uint64_t left_bytes, bool stops) {
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   struct replica *replica = replica_of(w, leader);
   assert_transaction(w, 0, 10, 16, 200, NULL);
-  assert_answer(w, leader, "DELETE", COLLECTION, NULL, 204, NULL);
+  assert_answer(w, leader, "DELETE", COLLECTION "?drop=true", NULL, 204, NULL);
   const uint64_t applied = replica_applied(replica);
   world_run(w, LONG_MS / 2);
   keep_measuring(w, follower, left_bytes);

@@ -224,7 +224,7 @@ TEST(deletes_leave_a_reserve_for_a_drop) {
   world_start(w, 0);
   world_run(w, FORM_MS);
   assert_int_equal(status_of(w, "DELETE", 0), 507);
-  assert_answer(w, 0, "DELETE", "/v1/collections/big", NULL, 204, NULL);
+  assert_answer(w, 0, "DELETE", "/v1/collections/big?drop=true", NULL, 204, NULL);
   world_run(w, FORM_MS);
   assert_taken(w, 0);
   world_free(w);
@@ -236,11 +236,11 @@ TEST(drops_leave_a_reserve_for_an_election) {
   use_up_reserve(w);
   int status = 0;
   for (int i = 0; i < 1000 && status != 507; i++) {
-    struct answer_seen answer = world_ask(w, 0, "DELETE", "/v1/collections/absent", NULL, FORM_MS);
+    struct answer_seen answer = world_ask(w, 0, "DELETE", "/v1/collections/absent?drop=true", NULL, FORM_MS);
     status = answer.status;
     answer_close(&answer);
   }
-  assert_answer(w, 0, "DELETE", "/v1/collections/big", NULL, 507, "disk_full");
+  assert_answer(w, 0, "DELETE", "/v1/collections/big?drop=true", NULL, 507, "disk_full");
   world_kill(w, 0);
   world_start(w, 0);
   world_run(w, FORM_MS);
@@ -255,7 +255,7 @@ TEST(a_leader_with_space_spares_the_reserve_of_its_followers) {
   for (int i = 0; i < 1000 && status_of(w, "PUT", i) == 201; i++) continue;
   assert_refused(w, leader, "automatically. Add 1 MiB on each full follower.");
   use_up_reserve(w);
-  assert_answer(w, leader, "DELETE", "/v1/collections/big", NULL, 204, NULL);
+  assert_answer(w, leader, "DELETE", "/v1/collections/big?drop=true", NULL, 204, NULL);
   world_run(w, FORM_MS);
   assert_taken(w, leader);
   world_free(w);

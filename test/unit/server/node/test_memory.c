@@ -350,7 +350,7 @@ TEST(the_log_stays_short_while_the_snapshot_has_dropped_documents) {
   struct world *w = alone(40000, 0);
   for (int i = 0; snapshot_of(w, 0) == 0; i++) add_document(w, i, 500);
   const uint64_t before = snapshot_of(w, 0);
-  assert_answer(w, 0, "DELETE", COLLECTION, NULL, 204, NULL);
+  assert_answer(w, 0, "DELETE", COLLECTION "?drop=true", NULL, 204, NULL);
   set_left(w, 0, (enum left)MAX_BYTES);
   for (int i = 0; i < 4; i++) add_document(w, i, 500);
   WORLD_UNTIL(w, snapshot_of(w, 0) > before, FORM_MS);
@@ -455,7 +455,7 @@ static void outgrow_a_follower(const char *freeing_target) {
 
 TEST(a_follower_recovers_from_a_unique_index_that_outgrew_it) {
   outgrow_a_follower(COLLECTION "/indexes/a");
-  outgrow_a_follower(COLLECTION);
+  outgrow_a_follower(COLLECTION "?drop=true");
 }
 
 TEST(a_stopped_follower_keeps_its_documents_until_the_data_shrinks) {

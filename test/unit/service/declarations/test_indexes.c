@@ -37,7 +37,7 @@ TEST(indexes_are_declared_and_removed) {
   ask(&c, "PUT", "/v1/collections/none/indexes/status,a%22b", NULL, NULL);
   assert_int_equal(c.status, 201);
   assert_non_null(strstr(c.body, "\"fields\":[\"status\",\"a\\\"b\"]"));
-  ask(&c, "DELETE", ITEMS, NULL, NULL); /* the declaration stays */
+  ask(&c, "DELETE", ITEMS "?drop=true", NULL, NULL); /* the declaration stays */
   assert_int_equal(c.status, 204);
   ask(&c, "DELETE", ITEMS "/indexes/price", NULL, NULL);
   assert_int_equal(c.status, 204);

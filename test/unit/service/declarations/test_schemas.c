@@ -250,7 +250,7 @@ TEST(a_schema_is_shown_listed_and_stays_when_its_collection_is_dropped) {
   assert_string_equal(c.body, "{\"collection\":\"items\",\"checked\":1,\"violations\":0,\"documents\":[]}");
   expect(&c, "PUT", SCHEMA, NUMBERS, 200);
   assert_int_equal(replica_applied(c.replica), 18);
-  expect(&c, "DELETE", ITEMS, NULL, 204);
+  expect(&c, "DELETE", ITEMS "?drop=true", NULL, 204);
   expect(&c, "GET", SCHEMA, NULL, 200);
   assert_string_equal(c.body, NUMBERS);
   expect(&c, "GET", "/v1/schemas", NULL, 200);

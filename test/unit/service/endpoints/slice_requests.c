@@ -247,7 +247,7 @@ static const struct slice_request changes_by_filter[] = {
     {200, "DELETE", ITEMS "?q=note4&search=notes&limit=2&with=expires_in&wait_ms=5", NULL, NULL},
     {200, "DELETE", ITEMS "?n:gt=8&limit=3&fields=title&with=revision,expires_in", NULL, NULL},
     {200, "DELETE", ITEMS "?state:eq=open&limit=all", MINIMAL, NULL},
-    {204, "DELETE", ITEMS, NULL, NULL},
+    {204, "DELETE", ITEMS "?drop=true", NULL, NULL},
     {0},
 };
 
@@ -344,9 +344,9 @@ static const struct slice_request imports[] = {
      BACKUP("{" LARGE ",\"id\":\"d\"}")},
     {200, "POST", "/v1/collections?collections=absent", NDJSON, BACKUP("{" LARGE ",\"id\":\"c\"}")},
     {409, "POST", "/v1/collections?existing=fail", NDJSON, BACKUP("{" LARGE ",\"id\":\"r\"}")},
-    {204, "DELETE", ITEMS, NULL, NULL},
-    {204, "DELETE", "/v1/collections/others", NULL, NULL},
-    {204, "DELETE", "/v1/collections/feed", NULL, NULL},
+    {204, "DELETE", ITEMS "?drop=true", NULL, NULL},
+    {204, "DELETE", "/v1/collections/others?drop=true", NULL, NULL},
+    {204, "DELETE", "/v1/collections/feed?drop=true", NULL, NULL},
     {200, "POST", "/v1/collections?existing=fail", NDJSON, BACKUP("{" LARGE ",\"id\":\"r\"}")},
     {0},
 };
@@ -427,7 +427,7 @@ static const struct slice_request cascades[] = {
     {200, "POST", PARTS, NDJSON MINIMAL,
      "{\"id\":1," LARGE ",\"kit\":1,\"next\":2}\n{\"id\":2,\"kit\":2,\"next\":3}\n{\"id\":3,\"kit\":3}\n"},
     {409, "PUT", PARTS "/4", JSON KEY("a"), "{" LARGE ",\"kit\":\"none\"}"},
-    {409, "DELETE", KITS, NULL, NULL},
+    {409, "DELETE", KITS "?drop=true", NULL, NULL},
     {200, "PATCH", KITS "?id:in=2,3&limit=all&dry_run=true", JSON, "{}"},
     {200, "DELETE", KITS "?id:in=2,3&limit=all&dry_run=true", NULL, NULL},
     {204, "POST", "/v1/transactions", JSON MINIMAL,

@@ -14,7 +14,7 @@ TEST(all_of_it_goes) {
   put(&c, ITEMS "/b");
   put(&c, "/v1/collections/item/a");
   put(&c, "/v1/collections/items2/a");
-  ask(&c, "DELETE", ITEMS, NULL, NULL);
+  ask(&c, "DELETE", ITEMS "?drop=true", NULL, NULL);
   assert_true(c.was_proposed);
   assert_int_equal(c.status, 204);
   assert_header(&c, "Content-Type", NULL);
@@ -31,9 +31,9 @@ TEST(all_of_it_goes) {
 TEST(nothing_is_gone_too) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
-  ask(&c, "DELETE", ITEMS, NULL, NULL);
+  ask(&c, "DELETE", ITEMS "?drop=true", NULL, NULL);
   assert_int_equal(c.status, 204);
-  ask(&c, "DELETE", "/v1/collections/a%20b", NULL, NULL);
+  ask(&c, "DELETE", "/v1/collections/a%20b?drop=true", NULL, NULL);
   assert_problem(&c, 400, "invalid_collection");
   client_close(&c);
 }
@@ -42,12 +42,12 @@ TEST(a_list_of_ids_is_not_the_collection) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a");
-  ask(&c, "DELETE", ITEMS, JSON, "{\"ids\":[\"b\"]}");
+  ask(&c, "DELETE", ITEMS "?drop=true", JSON, "{\"ids\":[\"b\"]}");
   assert_problem(&c, 400, "invalid_id");
-  ask(&c, "DELETE", ITEMS, JSON, "[\"b\"]");
+  ask(&c, "DELETE", ITEMS "?drop=true", JSON, "[\"b\"]");
   assert_problem(&c, 400, "invalid_id");
   assert_int_equal(store_documents(replica_store(c.replica)), 1);
-  ask(&c, "DELETE", ITEMS, JSON, " {} "); /* as some libraries send it with every request */
+  ask(&c, "DELETE", ITEMS "?drop=true", JSON, " {} "); /* as some libraries send it with every request */
   assert_int_equal(c.status, 204);
   client_close(&c);
 }
@@ -91,7 +91,7 @@ TEST(it_takes_no_conditions) {
   put(&c, ITEMS "/a");
   static const char *const headers[] = {"If-Match: \"17\"\r\n", "If-Match: *\r\n", "If-None-Match: *\r\n"};
   for (size_t i = 0; i < sizeof headers / sizeof *headers; i++) {
-    ask(&c, "DELETE", ITEMS, headers[i], NULL);
+    ask(&c, "DELETE", ITEMS "?drop=true", headers[i], NULL);
     assert_false(c.was_proposed);
     assert_problem(&c, 400, "invalid_precondition");
   }
@@ -105,23 +105,23 @@ TEST(it_takes_no_conditions) {
 TEST(it_is_a_write) {
   struct client c;
   client_open(&c, FOLLOWER, API_REDIRECT);
-  ask(&c, "DELETE", ITEMS, NULL, NULL);
+  ask(&c, "DELETE", ITEMS "?drop=true", NULL, NULL);
   assert_problem(&c, 307, "not_leader");
   client_close(&c);
   client_open(&c, LEADERLESS, API_REDIRECT);
-  ask(&c, "DELETE", ITEMS, NULL, NULL);
+  ask(&c, "DELETE", ITEMS "?drop=true", NULL, NULL);
   assert_problem(&c, 503, "no_leader");
   client_close(&c);
   client_open(&c, LEADER, API_REDIRECT);
   c.verdict = REPLICA_UNKNOWN;
-  ask(&c, "DELETE", ITEMS, NULL, NULL);
+  ask(&c, "DELETE", ITEMS "?drop=true", NULL, NULL);
   assert_problem(&c, 504, "outcome_unknown");
   client_close(&c);
 }
 
 TEST(an_empty_query_drops_nothing) {
   static const char *const targets[] = {ITEMS "?",  ITEMS "?&",          ITEMS "?&&",
-                                        ITEMS "?=", ITEMS "?wait_ms=5&", ITEMS "?&wait_ms=5"};
+                                        ITEMS "?=", ITEMS "?drop=true&", ITEMS "?&drop=true"};
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a");
@@ -130,10 +130,37 @@ TEST(an_empty_query_drops_nothing) {
     assert_problem(&c, 400, "invalid_parameter");
     assert_int_equal(store_documents(replica_store(c.replica)), 1);
   }
-  ask(&c, "DELETE", ITEMS "?wait_ms=5", NULL, NULL);
+  ask(&c, "DELETE", ITEMS "?wait_ms=5&drop=true", NULL, NULL);
   assert_int_equal(c.status, 204);
   assert_int_equal(store_documents(replica_store(c.replica)), 0);
   client_close(&c);
+}
+
+/* A helper that joins paths leaves an empty id out. And a drop never ignores what may be a filter. */
+TEST(only_drop_true_alone_drops) {
+  static const char *const targets[] = {ITEMS,
+                                        ITEMS "?wait_ms=5",
+                                        ITEMS "?_=1",
+                                        ITEMS "?drop",
+                                        ITEMS "?drop=false",
+                                        ITEMS "?drop=true&drop=true",
+                                        ITEMS "?drop=true&id=a",
+                                        ITEMS "?drop=true&dry_run=true",
+                                        ITEMS "?drop=true&limit=all",
+                                        ITEMS "?id:eq=a&limit=all&drop=true",
+                                        ITEMS "/a?drop=true"};
+  for (enum client_view view = LEADER; view <= LEADERLESS; view++) {
+    struct client c;
+    client_open(&c, view, API_REDIRECT);
+    for (size_t i = 0; i < sizeof targets / sizeof *targets; i++) {
+      ask(&c, "DELETE", targets[i], NULL, NULL);
+      assert_false(c.was_proposed);
+      assert_problem(&c, 400, "invalid_parameter");
+    }
+    ask(&c, "DELETE", ITEMS, NULL, NULL);
+    assert_non_null(strstr(c.body, "To drop the whole collection, add ?drop=true."));
+    client_close(&c);
+  }
 }
 
 /* A client may lose the ? of a redirect. */

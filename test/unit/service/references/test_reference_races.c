@@ -114,7 +114,7 @@ TEST(a_delete_sees_pending_changes_of_its_children) {
   } races[] = {{"PUT", CARDS "/b", IN_LIST_1, 0},
                {"PUT", CARDS "/a", "{\"list\":2}", 1},
                {"DELETE", CARDS "/a", NULL, 0},
-               {"DELETE", CARDS, NULL, 0},
+               {"DELETE", CARDS "?drop=true", NULL, 0},
                {"PATCH", NOTES "/n", "{\"n\":1}", 0}};
   for (size_t i = 0; i < sizeof races / sizeof *races; i++) {
     open_lists();
@@ -148,9 +148,9 @@ TEST(a_drop_and_a_new_child_exclude_each_other) {
   for (int drops_first = 0; drops_first < 2; drops_first++) {
     open_lists();
     ask(&first, "DELETE", LISTS "/1", NULL, NULL);
-    if (drops_first) start("DELETE", LISTS, NULL);
+    if (drops_first) start("DELETE", LISTS "?drop=true", NULL);
     start("POST", CARDS, "{\"list\":2}");
-    if (!drops_first) start("DELETE", LISTS, NULL);
+    if (!drops_first) start("DELETE", LISTS "?drop=true", NULL);
     finish_all();
     assert_in_range(crowd[0].status, 201, 204);
     assert_problem(&crowd[1], 409, drops_first ? "reference_missing" : "still_referenced");
@@ -163,7 +163,7 @@ TEST(a_refusal_needs_a_linearizable_read) {
   first.read_verdict = REPLICA_TOO_LATE;
   ask(&first, "PUT", CARDS "/b", JSON, "{\"list\":9}");
   assert_in_range(first.status, 503, 504);
-  ask(&first, "DELETE", LISTS, NULL, NULL);
+  ask(&first, "DELETE", LISTS "?drop=true", NULL, NULL);
   assert_in_range(first.status, 503, 504);
   ask(&first, "POST", CARDS, NDJSON, "{\"list\":9}\n");
   assert_null(strstr(first.body, "reference_missing"));
@@ -190,7 +190,7 @@ TEST(an_orphan_may_keep_its_value_only_on_condition_of_its_version) {
   assert_int_equal(first.status, 200);
   ask(&first, "PUT", CARDS "/a", JSON, IN_LIST_1);
   assert_problem(&first, 409, "reference_missing");
-  ask(&first, "DELETE", LISTS, NULL, NULL); /* orphans refer to no document of it */
+  ask(&first, "DELETE", LISTS "?drop=true", NULL, NULL); /* orphans refer to no document of it */
   assert_int_equal(first.status, 204);
   close_crowd();
 }

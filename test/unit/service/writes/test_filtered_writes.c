@@ -463,7 +463,7 @@ TEST(the_response_names_the_revision_that_undoes_it) {
   assert_header(&c, "Coracle-Revision-Before", NULL);
   before = store_revision(store);
   for (int i = 0; i < 2; i++) {
-    ask(&c, "DELETE", ITEMS, KEY, NULL);
+    ask(&c, "DELETE", ITEMS "?drop=true", KEY, NULL);
     assert_revision_before(&c, before);
     put(&c, "new", RUN);
   }

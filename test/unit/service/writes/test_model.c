@@ -299,7 +299,7 @@ static void choose_drop(struct model *m, struct request *r) {
   r->is_drop = true;
   r->dropped = choose(m, COLLECTIONS);
   r->method = "DELETE";
-  bytes_printf(&r->target, "/v1/collections/%s", collections[r->dropped]);
+  bytes_printf(&r->target, "/v1/collections/%s?drop=true", collections[r->dropped]);
 }
 
 /* What it has to be answered, if it is no replay, on the documents as they are without it. */

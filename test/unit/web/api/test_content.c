@@ -315,12 +315,11 @@ static const struct {
     /* The advice, if it is followed, must not drop the collection. */
     {"DELETE", ITEMS "?id=ada", NULL, NULL, 400, "send DELETE to /v1/collections/items/ada"},
     {"DELETE", ITEMS "?id=a/b", NULL, NULL, 400, "/v1/collections/items/a%2Fb"},
-    {"DELETE", ITEMS "?name=Ada", NULL, NULL, 400,
-     "would delete all documents of items, because it ignores name"},
+    {"DELETE", ITEMS "?name=Ada", NULL, NULL, 400, "name is not a filter"},
     {"DELETE", ITEMS "?name:eq=Ada", NULL, NULL, 400, "a delete by filter needs limit"},
     {"DELETE", ITEMS "?dry_run=true&name:eq=Ada", NULL, NULL, 400, "a delete by filter needs limit"},
-    {"DELETE", ITEMS "?prefix=a", NULL, NULL, 400, "would delete all documents of items"},
-    {"DELETE", ITEMS "?recurse", NULL, NULL, 400, "would delete all documents of items"},
+    {"DELETE", ITEMS "?prefix=a", NULL, NULL, 400, "prefix is not a filter"},
+    {"DELETE", ITEMS "?recurse", NULL, NULL, 400, "recurse is not a filter"},
     {"DELETE", ITEMS "?limit=1", NULL, NULL, 400, "the request has no filter"},
     /* As other stores have conditions and times. */
     {"PUT", ITEMS "/a?cas=17", JSON, "{}", 400, "If-Match: \\\"REVISION\\\""},

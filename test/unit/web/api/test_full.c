@@ -147,7 +147,7 @@ TEST(a_key_alone_does_not_take_the_last_memory) {
   c.view.memory_full = true;
   ask(&c, "DELETE", TARGET "b", key, NULL);
   assert_problem(&c, 503, "busy");
-  ask(&c, "DELETE", "/v1/collections/none", key, NULL);
+  ask(&c, "DELETE", "/v1/collections/none?drop=true", key, NULL);
   assert_problem(&c, 503, "busy");
   ask(&c, "DELETE", TARGET "a", key, NULL);
   assert_int_equal(c.status, 204);

@@ -108,10 +108,10 @@ TEST(a_drop_takes_effect_once) {
   struct client c;
   open_leader(&c);
   ask(&c, "PUT", ITEMS "/a", JSON, "{}");
-  ask(&c, "DELETE", ITEMS, KEY("k"), NULL);
+  ask(&c, "DELETE", ITEMS "?drop=true", KEY("k"), NULL);
   assert_int_equal(c.status, 204);
   ask(&c, "PUT", ITEMS "/a", JSON, "{}");
-  ask(&c, "DELETE", ITEMS, KEY("k"), NULL);
+  ask(&c, "DELETE", ITEMS "?drop=true", KEY("k"), NULL);
   assert_replayed_empty(&c, 204, NULL);
   assert_etag_of(&c, ITEMS "/a", "\"19\"");
   client_close(&c);
@@ -277,7 +277,7 @@ TEST(a_key_is_for_one_request) {
       {"POST", ITEMS, JSON, "{\"x\":1}"},
       {"DELETE", ITEMS "/a", NULL, NULL},
       {"DELETE", ITEMS "/a", JSON, "{\"x\":1}"},
-      {"DELETE", ITEMS, NULL, NULL},
+      {"DELETE", ITEMS "?drop=true", NULL, NULL},
   };
   struct client c;
   char headers[256];

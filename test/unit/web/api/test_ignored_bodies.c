@@ -32,7 +32,7 @@ static const struct {
     {"DELETE", A, JSON, "{\"reason\":\"spam\"}", 204, ""},
     {"DELETE", A, JSON, "[]", 204, ""},
     {"DELETE", A, NULL, "csrf=1", 204, ""},
-    {"DELETE", ITEMS, JSON, "\"\"", 400, "the whole collection"},
+    {"DELETE", ITEMS "?drop=true", JSON, "\"\"", 400, "the whole collection"},
     {"DELETE", INDEX, JSON, "{\"dry_run\":true}", 400, "leave the body out"},
     {"DELETE", "/v1/tokens/shop", JSON, "{\"token\":\"former\"}", 400, "leave the body out"},
     {"DELETE", "/v1/cluster/members/c", JSON, "{\"force\":true}", 400, "leave the body out"},
