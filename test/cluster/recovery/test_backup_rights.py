@@ -61,7 +61,8 @@ def test_a_partial_backup_replaces_only_what_it_sees(news, tmp_path):
 
     done = news("backup", "--overwrite", part, "--output", "json", CORACLE_TOKEN=shop)
     assert json.loads(done.stdout)["partial"] is True and PARTIAL in done.stderr
-    assert news.node.request("DELETE", f"{ALL}/shop-2", headers={"Authorization": f"Bearer {shop}"}).status == 204
+    as_shop = {"Authorization": f"Bearer {shop}"}
+    assert news.node.request("DELETE", f"{ALL}/shop-2?drop=true", headers=as_shop).status == 204
     assert news("backup", "--overwrite", part, CORACLE_TOKEN=shop).returncode == 0
     assert collections_in(part) == {"shop-1"}
     assert PARTIAL in news("restore", part, "--existing", "replace").stderr

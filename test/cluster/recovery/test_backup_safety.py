@@ -30,7 +30,7 @@ def saved(make_cluster, tmp_path):
     assert node.request("PUT", f"{ALL}/items/indexes/n").status == 201
     assert node.request("POST", "/v1/tokens", '{"name":"shop","may":"read"}').status == 201
     coracle("backup", "--tokens", tmp_path / "all", status=0)
-    assert node.request("DELETE", f"{ALL}/items").status == 204
+    assert node.request("DELETE", f"{ALL}/items?drop=true").status == 204
     return node, coracle, (tmp_path / "all").read_bytes()
 
 

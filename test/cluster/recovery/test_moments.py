@@ -92,7 +92,8 @@ class Client:
             self.write("DELETE", f"{C}/{'/'.join(key)}", None, removed=[key])
         elif kind < 74:
             name = self.random.choice(["orders", "users"])
-            self.write("DELETE", f"{C}/{name}", None, removed=[k for k in self.states[-1].documents if k[0] == name])
+            removed = [k for k in self.states[-1].documents if k[0] == name]
+            self.write("DELETE", f"{C}/{name}?drop=true", None, removed=removed)
         elif kind < 82:
             self.send(*(("PUT", f"{C}/users/indexes/email?unique=true") if draw(4) else
                         ("DELETE", f"{C}/users/indexes/email")))  # fmt: skip

@@ -39,7 +39,7 @@ static const struct {
     {"PUT", ITEMS "/a", JSON, "{}"},
     {"PUT", ITEMS "/a", JSON BROWSER, "{}"},
     {"POST", ITEMS, "Content-Type: application/x-ndjson\r\n", "{}\n{}\n"},
-    {"DELETE", ITEMS, "", NULL},
+    {"DELETE", ITEMS "?drop=true", "", NULL},
     {"GET", ITEMS, BEARER(LEADER_TOKEN), NULL},
 };
 enum { REQUESTS_N = sizeof requests / sizeof *requests };
@@ -58,7 +58,8 @@ TEST(other_hosts_have_to_encrypt) {
     assert_false(c.was_proposed || c.was_read);
     assert_header(&c, "Location", NULL);
     assert_header(&c, "Strict-Transport-Security", NULL); /* it would count for all ports of the host */
-    snprintf(url, sizeof url, "Send the request to https://192.0.2.7:8001%s.", requests[i].target);
+    snprintf(url, sizeof url, "Send the request to https://192.0.2.7:8001%.*s.",
+             (int)strcspn(requests[i].target, "?"), requests[i].target);
     assert_non_null(strstr(detail_of(&c, detail, sizeof detail), url));
   }
   for (size_t i = 0; i < 2 * REQUESTS_N; i++) {
