@@ -117,7 +117,8 @@ def include_violation(uses: Uses, module: str, header: str) -> str | None:
 
 def left_by_tools(folder: Path) -> bool:
     hidden = folder.name.startswith(".") and folder.name not in SHOWN_FOLDERS
-    return hidden or folder.name in SKIPPED_FOLDERS or (folder / "CMakeCache.txt").exists()
+    is_build = (folder / "CMakeCache.txt").exists() or folder.suffix == ".egg-info"  # of CMake, or of pip
+    return hidden or is_build or folder.name in SKIPPED_FOLDERS
 
 
 def files_of(source: Path) -> Iterator[Path]:
