@@ -318,6 +318,17 @@ static void exchange(struct client *client, const struct http_client_call *call)
   if (strcmp(call->method, "GET") != 0 && reply_leaves_doubt(reply)) client->change.is_in_doubt = true;
 }
 
+/* A follower that rejects writes names the leader too. Takes that for a redirect, and returns true if so. */
+static bool redirect_to_named_leader(struct http_client_reply *reply, const char *path) {
+  if (reply->status != 403 || !reply_has_error_code(reply, "not_leader")) return false;
+  struct bytes buffer = {0};
+  const char *leader = string_of(field_of(reply_json(reply), "leader"), "http", &buffer);
+  const bool is_named = leader[0] != '\0';
+  if (is_named) snprintf(reply->location, sizeof reply->location, "%s%s", leader, path);
+  bytes_close(&buffer);
+  return is_named;
+}
+
 static bool send_following_redirects(struct client *client, struct http_client_call call) {
   struct http_client_reply *reply = &client->reply;
   const char *path = call.url;
@@ -334,7 +345,8 @@ static bool send_following_redirects(struct client *client, struct http_client_c
     }
 
     /* Only 307 and 308 preserve the method and the body (RFC 9110, 15.4). */
-    is_final = (reply->status != 307 && reply->status != 308) || reply->location[0] == '\0';
+    const bool is_redirect = (reply->status == 307 || reply->status == 308) && reply->location[0] != '\0';
+    is_final = !is_redirect && !redirect_to_named_leader(reply, path);
     if (is_final) break;
     struct http_url next;
     char node[HTTP_NODE_MAX];
