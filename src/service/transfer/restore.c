@@ -98,6 +98,15 @@ static enum api_action declare_reference(struct exchange *x, struct restore *r, 
   return API_WAITING;
 }
 
+static enum api_action declare_setting(struct exchange *x, struct restore *r, size_t *budget) {
+  struct error error;
+  if (!restored_settings_step(&r->settings, x, &r->job, r->replaces, &r->rejections, budget, &error))
+    return restore_stop(x, r, 0, &error);
+  if (r->job.proposals_n == 0 && !r->job.is_reading) return API_WORKING;
+  r->awaited = r->job.is_reading ? AWAITS_ROOM : AWAITS_SETTING;
+  return API_WAITING;
+}
+
 /* The body has ended, and all batches have their results. */
 static enum api_action finish(struct exchange *x, struct restore *r, size_t *budget) {
   struct error error;
@@ -128,12 +137,7 @@ static enum api_action finish(struct exchange *x, struct restore *r, size_t *bud
   if (r->references.early.n > 0 || (r->references.late.n > 0 && r->settings.waiting.n == 0))
     return declare_reference(x, r, budget);
   if (r->settings.waiting.n == 0) return restore_finish_tokens(x, r);
-  if (*budget == 0) return API_WORKING;
-  if (!restored_settings_step(&r->settings, x, &r->job, r->replaces, &r->rejections, budget, &error))
-    return restore_stop(x, r, 0, &error);
-  if (r->job.proposals_n == 0 && !r->job.is_reading) return API_WORKING;
-  r->awaited = r->job.is_reading ? AWAITS_ROOM : AWAITS_SETTING;
-  return API_WAITING;
+  return *budget > 0 ? declare_setting(x, r, budget) : API_WORKING;
 }
 
 /* ---- Batches ---- */
@@ -514,6 +518,8 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
     if (r->counter.collection.n > 0) return raise_counter(x, r);
     if (r->declaration.name.n > 0)
       return r->job.proposals_n > 0 ? API_WAITING : migrate_and_declare(x, r, budget);
+    if (restored_settings_are_due(&r->settings))
+      return r->job.proposals_n > 0 ? API_WAITING : declare_setting(x, r, budget);
     if (batch->ready_n < batch->n) {
       bool is_full;
       const enum api_action action = prepare(x, r, batch, &is_full, budget);

@@ -3,10 +3,12 @@
 #include "declarations/schemas.h"
 #include "declarations/search.h"
 #include "references/requirements.h"
+#include "schema/formats.h"
 
 struct waiting_setting {
   uint64_t line;
   bool is_search, is_unfinished;
+  bool precedes_documents;
   struct bytes collection, text; /* owned */
 };
 
@@ -61,6 +63,34 @@ bool restored_settings_add(struct restored_settings *s, uint64_t line, bool is_s
                        &setting->text);
   s->text_bytes += setting->text.capacity;
   return true;
+}
+
+/* Schemas come last, since a backup's documents may be older than its own rules. But a table that checks
+ * formats would reject or rewrite the documents of the same table from before those checks. If the two tables
+ * differ further, the stored documents may fit the backup's only once they are replaced. */
+static bool must_precede_documents(const struct exchange *x, const struct waiting_setting *setting) {
+  if (setting->is_search || setting->is_unfinished) return false;
+  const struct slice collection = slice_of_bytes(&setting->collection);
+  const struct stored_schema wanted = stored_schema_parse(slice_of_bytes(&setting->text));
+  const struct stored_schema now = stored_schema_parse(replica_newest_schema(x->replica, collection).body);
+  if (wanted.kind != SCHEMA_TABLE || wanted.has_formats || !now.has_formats) return false;
+
+  x->call->units += wanted.json.n;
+  return schema_text_has_formats(wanted.json) &&
+         (slice_equal(wanted.json, now.json) || store_count(replica_store(x->replica), collection) == 0);
+}
+
+void restored_settings_advance_last(struct restored_settings *s, const struct exchange *x) {
+  struct waiting_setting *all = queue_at(&s->waiting, 0), last = all[s->waiting.n - 1];
+  if (!must_precede_documents(x, &last)) return;
+  last.precedes_documents = true;
+  memmove(all + 1, all, (s->waiting.n - 1) * sizeof *all);
+  all[0] = last;
+}
+
+bool restored_settings_are_due(const struct restored_settings *s) {
+  const struct waiting_setting *first = queue_at(&s->waiting, 0);
+  return first != NULL && first->precedes_documents;
 }
 
 static void finish_first(struct restored_settings *s, const struct exchange *x, const char *outcome) {

@@ -27,6 +27,10 @@ size_t restored_settings_memory_bytes(const struct restored_settings *);
 /* Keeps a copy of a setting, which is trimmed and valid JSON. Returns false if no cluster can have had it. */
 bool restored_settings_add(struct restored_settings *, uint64_t line, bool is_search, struct backup_schema,
                            struct slice collection, struct slice text, struct error *);
+/* Moves the setting that was added last to the front, if the documents of a replacing restore need it. */
+void restored_settings_advance_last(struct restored_settings *, const struct exchange *);
+/* Returns true if the first waiting setting must be declared before the next document. */
+bool restored_settings_are_due(const struct restored_settings *);
 /* Continues with the first waiting setting. If that is proposed, the job's result goes to
  * restored_settings_take_result(); if the proposal is refused, the next step repeats it. The job may also
  * await a log entry. Returns false if the restore must end. */

@@ -359,3 +359,19 @@ def test_a_dump_carries_the_mark(node, db):
     command(node, "declarations", "apply", "-", input=swapped)
     command(node, "declarations", "diff", "-", input=swapped)
     assert [db.send("POST", name, {"owner": ""}).status for name in ("marked", "unmarked")] == [201, 422]
+
+
+@pytest.mark.parametrize("since", ["nothing", "a row", "a field"])
+def test_a_backup_from_before_the_checks_replaces_the_table_before_its_rows(node, db, since):
+    name, fields = f"devices-{since[2:]}", {"key": UUID, "seen": EXACT}
+    old_row = {"id": "a", "key": OWNER.upper(), "seen": "2026-03-01T09:00:00.123Z"}
+    assert declare(db, name, fields, "table=true&formats=false").status == 201
+    db.put(f"{name}/a", old_row)
+    backup = command(node, "backup", "-").stdout
+
+    command(node, "drop", name, "--declarations", "--yes")
+    assert declare(db, name, fields | ({"note": {}} if since == "a field" else {})).status == 201
+    if since == "a row":
+        db.put(f"{name}/b", {"key": OWNER})
+    command(node, "restore", "-", "--existing=replace", f"--tables={name}", input=backup)
+    assert db.get(f"{name}/a") == old_row
