@@ -411,7 +411,7 @@ static uint64_t digest_hash(const uint8_t digest[COMMAND_DIGEST_BYTES]) {
 }
 
 static void remember(struct world *w, struct model *m, const struct store_key *key) {
-  WORLD_CHECK(w, m->keys.n < STORE_KEYS_MAX); /* no test comes so far */
+  WORLD_CHECK(w, m->keys.n < STORE_KEYS_KEPT); /* no test comes so far */
   *(struct store_key *)queue_push(&m->keys) = *key;
   *ledger_put(&m->key_places, digest_hash(key->once.key)) = m->keys.n;
 }

@@ -460,6 +460,10 @@ static int apply_command(struct store *store, const struct command *command, str
     keys_forget_up_to(store, command->revision);
     result->outcome = STORE_DONE;
     return 0;
+  case COMMAND_ABANDON_CHANGE:
+    progress_abandon_oldest(store, command->revision, result->revision);
+    result->outcome = STORE_DONE;
+    return 0;
   case COMMAND_MARK:
     /* Only an image of this protocol version can hold marks. A leader has raised it already. */
     store_raise_protocol(store, PROTOCOL_TERM_MARKS, result->revision);

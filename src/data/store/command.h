@@ -213,7 +213,8 @@ enum {
   X(PROGRESS, 29, LAYOUT_PREFIX, "progress")                                                                 \
   X(FORGET_KEYS, 30, LAYOUT_REVISION, "forget-keys")                                                         \
   X(UNDOES, 31, LAYOUT_PREFIX, "undoes")                                                                     \
-  X(NOTES, 32, LAYOUT_PREFIX, "notes")
+  X(NOTES, 32, LAYOUT_PREFIX, "notes") \
+  X(ABANDON_CHANGE, 33, LAYOUT_REVISION, "abandon-change")
 
 enum command_type {
 #define X(type, number, layout, name) COMMAND_##type = (number),
@@ -361,7 +362,7 @@ bool origin_is_lone_declaration(const struct command_origin *);
 struct command {
   enum command_type type;           /* never a prefix, except for a CLOCK or PROGRESS by itself */
   enum command_condition condition; /* PUT, DELETE */
-  uint64_t revision;                /* if command_has_revision(), and for FORGET_KEYS */
+  uint64_t revision;                /* if command_has_revision(), FORGET_KEYS and ABANDON_CHANGE */
   struct slice collection;          /* not owned; not TRANSACTION, BATCH */
   struct slice id;                  /* not owned; PUT, DELETE; for an index: its name */
   struct slice body;                /* not owned; PUT, DECLARE_SCHEMA, DECLARE_SEARCH, DECLARE_REFERENCES */

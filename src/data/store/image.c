@@ -382,7 +382,8 @@ static int read_key(struct image_decoder *d) {
   if (has_progress != (key.outcome == STORE_CHANGE_ENDED) ||
       (has_progress && progress.state == PROGRESS_UNFINISHED))
     return CORACLE_EMALFORMED;
-  if (!store_add_idempotency_key(d->store, d->head)) {
+  /* Some images have their protocol version behind the keys, so their number is checked at the end. */
+  if (!store_add_idempotency_key(d->store, d->head, STORE_KEYS_MAX)) {
     d->keys--;
     state_hash_subtract(&d->state_hash, state_hash_of(d->head, KEY_BYTES));
   }
@@ -538,6 +539,7 @@ int image_decoder_finish(struct image_decoder *d, struct store **store) {
     return CORACLE_EMALFORMED;
   if (store_idempotency_key_count(d->store) != d->keys || d->rest.n != d->rest_bytes)
     return CORACLE_EMALFORMED;
+  if (d->keys > keys_limit(d->store)) return CORACLE_EMALFORMED;
   if (store_protocol(d->store) < PROTOCOL_SCHEMAS && store_count(d->store, slice_of(SCHEMAS_COLLECTION)) > 0)
     return CORACLE_EMALFORMED;
   if (!state_hash_equal(store_state_hash(d->store), d->state_hash)) return CORACLE_EMALFORMED;

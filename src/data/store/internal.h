@@ -506,9 +506,11 @@ MUST_CHECK bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *);
 struct store_key keys_at(const struct store *, uint64_t position);
 /* Forgets the oldest key, with the progress of its change. */
 void keys_evict_oldest(struct store *);
-/* Remembers a key that is not there yet, and forgets the oldest if that makes one too many. Returns false if
- * a partial store omits it. */
-bool store_add_idempotency_key(struct store *, const uint8_t bytes[KEY_BYTES]);
+/* Returns the number of keys beyond which a new one evicts the oldest, at the store's protocol version. */
+uint64_t keys_limit(const struct store *);
+/* Remembers a key that is not there yet, and forgets the oldest if there would be more than `keys_max`.
+ * Returns false if a partial store omits it. */
+bool store_add_idempotency_key(struct store *, const uint8_t bytes[KEY_BYTES], uint64_t keys_max);
 void keys_remember_result(struct store *, const struct command_once *, const struct store_result *);
 /* Clears the notes that hold bytes of a claimed id. The keys and their outcomes stay. */
 void keys_erase_claimed_ids(struct store *);

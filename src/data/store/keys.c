@@ -2,8 +2,10 @@
  * gets the original outcome and has no second effect. internal.h describes the data structure. */
 #include "store/internal.h"
 
+#include "base/array.h"
 #include "base/codec.h"
 #include "base/memory.h"
+#include "base/protocol.h"
 #include "store/partial.h"
 #include "store/progress.h"
 
@@ -27,9 +29,11 @@ bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *key) {
          (key->outcome < STORE_REFUSED && key->outcome != STORE_BASE_MOVED);
 }
 
-/* Keys live in a ring buffer that is never full. A key's position (slot) is its sequence number % SLOTS. */
-enum { KEYS_CHUNKS = 1024, SLOTS = KEYS_CHUNKS * KEYS_PER_CHUNK, BUCKETS = SLOTS, BLOCK_BUCKETS = 512 };
-_Static_assert(STORE_KEYS_MAX <= SLOTS - KEYS_PER_CHUNK, "the oldest and the newest chunk must not overlap");
+/* Each key has a sequence number, and lives in the chunk number / KEYS_PER_CHUNK. The hash table links to a
+ * key by its slot, which is its number % SLOTS. */
+#define SLOTS (2 * (uint64_t)STORE_KEYS_MAX)
+_Static_assert(SLOTS < UINT32_MAX, "a link holds 1 + any slot");
+enum { BLOCK_BUCKETS = 512 };
 
 struct idempotency_chunk {
   uint32_t references; /* reference count: one for the table, and one for each snapshot view */
@@ -42,15 +46,24 @@ struct idempotency_chunk {
 _Static_assert(sizeof(struct key_entry) == 64, "an entry fills one cache line");
 
 struct idempotency_table {
-  struct idempotency_chunk *chunks[KEYS_CHUNKS]; /* indexed by slot / KEYS_PER_CHUNK */
+  struct queue chunks; /* of pointers to struct idempotency_chunk; the first has the oldest key */
   /* The hash buckets, in blocks. A bucket holds 1 + the slot of its newest key. */
-  uint32_t *blocks[BUCKETS / BLOCK_BUCKETS];
+  ARRAY_OF(uint32_t *) blocks;
   uint32_t buckets_n;
 };
 
-static struct key_entry *entry_at(const struct keys *keys, uint64_t number) {
-  const uint64_t slot = number % SLOTS;
-  return &keys->table->chunks[slot / KEYS_PER_CHUNK]->entries[slot % KEYS_PER_CHUNK];
+/* Returns the key's position, counted from the oldest. Takes its slot or its number. */
+static uint64_t position_of(const struct keys *keys, uint64_t slot) {
+  return (slot - keys->first) % SLOTS;
+}
+
+static struct idempotency_chunk **chunk_of(const struct keys *keys, uint64_t slot) {
+  const uint64_t at = keys->first % KEYS_PER_CHUNK + position_of(keys, slot);
+  return queue_at(&keys->table->chunks, (size_t)(at / KEYS_PER_CHUNK));
+}
+
+static struct key_entry *entry_at(const struct keys *keys, uint64_t slot) {
+  return &(*chunk_of(keys, slot))->entries[slot % KEYS_PER_CHUNK];
 }
 
 enum { NOTE_OFFSET = offsetof(struct command_once, note), OUTCOME_OFFSET = sizeof(struct command_once) + 8 };
@@ -66,7 +79,7 @@ static uint32_t highest_bit(uint32_t n) {
 }
 
 static uint32_t *bucket_at(const struct keys *keys, uint32_t number) {
-  return &keys->table->blocks[number / BLOCK_BUCKETS][number % BLOCK_BUCKETS];
+  return &keys->table->blocks.at[number / BLOCK_BUCKETS][number % BLOCK_BUCKETS];
 }
 
 /* Linear hashing: a bucket that does not exist yet is still part of the one without its highest bit. */
@@ -83,7 +96,7 @@ static uint32_t *bucket_of(const struct keys *keys, const uint8_t digest[COMMAND
 static void add_bucket(struct keys *keys) {
   const uint32_t number = keys->table->buckets_n++;
   if (number % BLOCK_BUCKETS == 0)
-    keys->table->blocks[number / BLOCK_BUCKETS] = memory_zalloc(BLOCK_BUCKETS * sizeof(uint32_t));
+    *ARRAY_PUSH(keys->table->blocks) = memory_zalloc(BLOCK_BUCKETS * sizeof(uint32_t));
   if (number == 0) return;
   uint32_t *const added = bucket_at(keys, number), *end = added;
   for (uint32_t *link = bucket_at(keys, number - highest_bit(number)); *link != 0;) {
@@ -102,6 +115,11 @@ static void add_bucket(struct keys *keys) {
 static void chunk_unref(struct idempotency_chunk *chunk) {
   assert(chunk->references > 0);
   if (--chunk->references == 0) free(chunk);
+}
+
+static void drop_oldest_chunk(struct idempotency_table *table) {
+  chunk_unref(*(struct idempotency_chunk **)queue_at(&table->chunks, 0));
+  queue_pop(&table->chunks);
 }
 
 bool store_find_idempotency_key(const struct store *store, const uint8_t key[COMMAND_DIGEST_BYTES],
@@ -133,9 +151,9 @@ static void forget_oldest_key(struct keys *keys) {
     link = &entry_at(keys, *link - 1)->next;
   }
   *link = 0;
-  if (has_claimed_id(entry_at(keys, slot)->bytes)) keys->table->chunks[slot / KEYS_PER_CHUNK]->ids_n--;
+  if (has_claimed_id(entry_at(keys, slot)->bytes)) (*chunk_of(keys, slot))->ids_n--;
   keys->first++;
-  if (keys->first % KEYS_PER_CHUNK == 0) chunk_unref(keys->table->chunks[slot / KEYS_PER_CHUNK]);
+  if (keys->first % KEYS_PER_CHUNK == 0) drop_oldest_chunk(keys->table);
 }
 
 struct store_key keys_at(const struct store *store, uint64_t position) {
@@ -153,50 +171,53 @@ void keys_evict_oldest(struct store *store) {
   forget_oldest_key(&store->keys);
 }
 
-bool store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTES]) {
+uint64_t keys_limit(const struct store *store) {
+  return store_protocol(store) >= PROTOCOL_LASTING_KEYS ? STORE_KEYS_MAX : STORE_KEYS_KEPT;
+}
+
+bool store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTES], uint64_t keys_max) {
   struct keys *keys = &store->keys;
   struct store_key key;
-  bool evicts = store_idempotency_key_count(store) == STORE_KEYS_MAX, is_held = true;
-  if (store->partial != NULL && key_decode(bytes, &key)) is_held = partial_add_key(store, &key, &evicts);
+  bool evicts = store_idempotency_key_count(store) == keys_max, is_held = true;
+  if (store->partial != NULL && key_decode(bytes, &key))
+    is_held = partial_add_key(store, &key, keys_max, &evicts);
   if (evicts) keys_evict_oldest(store);
   if (!is_held) return false;
   state_hash_add(&store->state_hash, state_hash_of(bytes, KEY_BYTES));
 
   const uint32_t slot = (uint32_t)(keys->end % SLOTS);
-  if (keys->table == NULL) keys->table = memory_zalloc(sizeof *keys->table);
+  if (keys->table == NULL) {
+    keys->table = memory_zalloc(sizeof *keys->table);
+    keys->table->chunks = QUEUE_OF(struct idempotency_chunk *);
+  }
   if (slot % KEYS_PER_CHUNK == 0) {
     struct idempotency_chunk *chunk = memory_alloc(sizeof *chunk);
     chunk->references = 1;
     chunk->ids_n = 0;
-    keys->table->chunks[slot / KEYS_PER_CHUNK] = chunk;
+    *(struct idempotency_chunk **)queue_push(&keys->table->chunks) = chunk;
   }
   struct key_entry *entry = entry_at(keys, slot);
   if (keys->table->buckets_n <= store_idempotency_key_count(store)) add_bucket(keys);
   uint32_t *bucket = bucket_of(keys, bytes);
   memcpy(entry->bytes, bytes, KEY_BYTES);
-  if (has_claimed_id(bytes)) keys->table->chunks[slot / KEYS_PER_CHUNK]->ids_n++;
+  if (has_claimed_id(bytes)) (*chunk_of(keys, slot))->ids_n++;
   entry->next = *bucket;
   *bucket = slot + 1;
   keys->end++;
   return true;
 }
 
-/* Sets [*from, *to) to the sequence numbers of the chunks that are allocated. */
-static void get_allocated_chunk_range(const struct keys *keys, uint64_t *from, uint64_t *to) {
-  *from = keys->first / KEYS_PER_CHUNK;
-  *to = (keys->end + KEYS_PER_CHUNK - 1) / KEYS_PER_CHUNK;
-}
-
 bool keys_free_step(struct keys *keys, size_t chunks) {
-  uint64_t from, to;
-  if (keys->table == NULL) return true;
-  for (get_allocated_chunk_range(keys, &from, &to); from < to; from++) {
+  struct idempotency_table *table = keys->table;
+  if (table == NULL) return true;
+  while (table->chunks.n > 0) {
     if (chunks-- == 0) return false;
-    chunk_unref(keys->table->chunks[from % KEYS_CHUNKS]);
-    keys->first = (from + 1) * KEYS_PER_CHUNK;
+    drop_oldest_chunk(table);
   }
-  for (size_t i = 0; i < BUCKETS / BLOCK_BUCKETS; i++) free(keys->table->blocks[i]);
-  free(keys->table);
+  queue_close(&table->chunks);
+  for (size_t i = 0; i < table->blocks.n; i++) free(table->blocks.at[i]);
+  ARRAY_CLOSE(table->blocks);
+  free(table);
   keys->table = NULL;
   keys->first = 0;
   keys->end = 0;
@@ -208,7 +229,7 @@ bool keys_free_step(struct keys *keys, size_t chunks) {
 /* Returns the number of the first key from `number` on that holds a claimed id, or keys->end. */
 static uint64_t next_claimed_id(const struct keys *keys, uint64_t number) {
   for (; number < keys->end; number++) {
-    if (keys->table->chunks[number % SLOTS / KEYS_PER_CHUNK]->ids_n == 0)
+    if ((*chunk_of(keys, number))->ids_n == 0)
       number += KEYS_PER_CHUNK - 1 - number % KEYS_PER_CHUNK;
     else if (has_claimed_id(entry_at(keys, number)->bytes))
       return number;
@@ -226,7 +247,7 @@ uint64_t store_oldest_claimed_id_revision(const struct store *store) {
 void keys_erase_claimed_ids(struct store *store) {
   struct keys *keys = &store->keys;
   for (uint64_t number = keys->first; (number = next_claimed_id(keys, number)) < keys->end; number++) {
-    struct idempotency_chunk **chunk = &keys->table->chunks[number % SLOTS / KEYS_PER_CHUNK];
+    struct idempotency_chunk **chunk = chunk_of(keys, number);
     if ((*chunk)->references > 1) { /* an image that is being written or sent must keep its bytes */
       struct idempotency_chunk *copy = memcpy(memory_alloc(sizeof *copy), *chunk, sizeof *copy);
       chunk_unref(*chunk);
@@ -245,12 +266,11 @@ void keys_erase_claimed_ids(struct store *store) {
 
 struct keys_view keys_take_view(const struct keys *keys) {
   struct keys_view view = {0};
-  uint64_t from, to;
   if (keys->first == keys->end) return view;
-  get_allocated_chunk_range(keys, &from, &to);
-  view.chunks = memory_alloc((size_t)(to - from) * sizeof(struct idempotency_chunk *));
-  for (; from < to; from++) {
-    struct idempotency_chunk *chunk = keys->table->chunks[from % KEYS_CHUNKS];
+  const struct queue *chunks = &keys->table->chunks;
+  view.chunks = memory_alloc(chunks->n * sizeof(struct idempotency_chunk *));
+  for (size_t i = 0; i < chunks->n; i++) {
+    struct idempotency_chunk *chunk = *(struct idempotency_chunk **)queue_at(chunks, i);
     assert(chunk->references > 0 && chunk->references < UINT32_MAX);
     chunk->references++;
     view.chunks[view.chunks_n++] = chunk;
@@ -286,7 +306,7 @@ void keys_remember_result(struct store *store, const struct command_once *once,
   at = write_uint(at, result->outcome, 1);
   at = write_uint(at, result->failed_outcome, 1);
   write_uint(at, result->failed, 2);
-  store_add_idempotency_key(store, key);
+  store_add_idempotency_key(store, key, keys_limit(store));
 }
 
 static bool is_same_request(const struct store_key *first, const struct command_once *once) {

@@ -1,4 +1,4 @@
-/* Forgets the oldest idempotency keys before there are STORE_KEYS_MAX, for a cluster with little memory.
+/* Forgets the oldest idempotency keys.
  *
  * Nodes differ in their memory and their clocks, so the store decides nothing here. The leader chooses a
  * revision (node/key_limit.c), and logs it in a COMMAND_FORGET_KEYS. Keys are in the order of their

@@ -271,10 +271,10 @@ void partial_end_command(struct store *store, const struct command *command,
   }
 }
 
-bool partial_add_key(struct store *store, const struct store_key *key, bool *evicts) {
+bool partial_add_key(struct store *store, const struct store_key *key, uint64_t keys_max, bool *evicts) {
   struct partial *p = store->partial;
   const uint64_t number = p->keys_n++, *oldest = queue_at(&p->key_numbers, 0);
-  *evicts = oldest != NULL && number - *oldest == STORE_KEYS_MAX;
+  *evicts = oldest != NULL && number - *oldest == keys_max;
   if (*evicts) queue_pop(&p->key_numbers);
   /* The progress of a change must go when its key does. */
   if (key->outcome != STORE_CHANGE_ENDED &&

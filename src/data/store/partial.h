@@ -58,8 +58,8 @@ enum store_outcome partial_unique_values(const struct store *, const struct stor
 /* Returns the length of the real body. The collection must have a unique index. */
 size_t partial_body_bytes(const struct store *, const struct store_record *);
 /* Counts a new idempotency key, and returns true if the store must hold it. *evicts tells whether a whole
- * store would now forget the oldest key that this one holds. */
-bool partial_add_key(struct store *, const struct store_key *, bool *evicts);
+ * store, with at most `keys_max`, would now forget the oldest key that this one holds. */
+bool partial_add_key(struct store *, const struct store_key *, uint64_t keys_max, bool *evicts);
 /* Notes that a command has made the store forget the oldest key that it holds. */
 void partial_forget_key(struct store *);
 

@@ -182,12 +182,22 @@ static void read_own_record(const struct store_record *record, uint8_t key[COMMA
   assert(is_valid);
 }
 
-/* Its key stays, so a retry of that change learns how far it has come, and repeats nothing. */
-static void abandon_oldest_change(struct store *store, uint64_t revision) {
+static const struct store_record *find_oldest_unfinished(const struct store *store) {
   const struct store_record *oldest = next_unfinished(store, (struct slice){0});
-  assert(oldest != NULL);
   for (const struct store_record *r = oldest; r != NULL; r = next_unfinished(store, store_record_id(r)))
     if (r->revision < oldest->revision) oldest = r;
+  return oldest;
+}
+
+uint64_t store_oldest_progress_revision(const struct store *store) {
+  const struct store_record *oldest = find_oldest_unfinished(store);
+  return oldest != NULL ? oldest->revision : 0;
+}
+
+/* Its key stays, so a retry of that change learns how far it has come, and repeats nothing. */
+void progress_abandon_oldest(struct store *store, uint64_t revision_max, uint64_t revision) {
+  const struct store_record *oldest = find_oldest_unfinished(store);
+  if (oldest == NULL || oldest->revision > revision_max) return;
 
   uint8_t key[COMMAND_DIGEST_BYTES];
   struct stored_progress p;
@@ -224,7 +234,7 @@ void progress_advance(struct store *store, const struct command_once *once, cons
   } else {
     write_progress(store, once->key, &p);
     if (is_new && store->unfinished_changes_n > UNFINISHED_CHANGES_MAX)
-      abandon_oldest_change(store, result->revision);
+      progress_abandon_oldest(store, UINT64_MAX, result->revision);
   }
   bytes_close(&failures);
 }

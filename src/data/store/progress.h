@@ -9,6 +9,7 @@
  *
  * - An unfinished change is in UNFINISHED_COLLECTION. Its key is not among the store's keys, so no number of
  *   newer keys makes the store forget it. If there are too many, the one that has rested longest is ended.
+ *   The leader logs the same, as a COMMAND_ABANDON_CHANGE, if they take too much memory.
  * - A change that has ended is in CHANGES_COLLECTION, without its place and failures. Its key is then among
  *   the others, with the outcome STORE_CHANGE_ENDED, and the document is deleted when the key is forgotten.
  *
@@ -39,7 +40,7 @@ enum { UNFINISHED_CHANGES_MAX = 1000 }; /* it decides outcomes, so never change 
 enum progress_state {
   PROGRESS_UNFINISHED = 0,
   PROGRESS_ENDED = 1,     /* by its own last entry */
-  PROGRESS_ABANDONED = 2, /* by the store, to make room for another unfinished change */
+  PROGRESS_ABANDONED = 2, /* to make room for other unfinished changes */
 };
 
 /* The texts are borrowed until the next store_apply() or store_defragment_step(). */
@@ -72,6 +73,8 @@ bool store_has_unfinished_change(const struct store *, const uint8_t key[COMMAND
 bool progress_next_failure(struct slice *failures, struct progress_failure *);
 /* Returns the part of store_bytes() that the progress of all changes takes. It belongs to their keys. */
 uint64_t store_progress_bytes(const struct store *);
+/* Returns the revision of the last entry of the unfinished change that has rested longest, or 0. */
+uint64_t store_oldest_progress_revision(const struct store *);
 
 static inline bool collection_holds_progress(struct slice name) {
   return slice_is(name, CHANGES_COLLECTION) || slice_is(name, UNFINISHED_COLLECTION);
@@ -84,6 +87,9 @@ bool progress_is_next(const struct store *, const struct command_once *, const s
 /* Stores the progress of that command, which has just had the outcome STORE_DONE. */
 void progress_advance(struct store *, const struct command_once *, const struct command *,
                       struct store_result *);
+/* Abandons the unfinished change that has rested longest, unless it has an entry beyond `revision_max`.
+ * `revision` is that of the entry being applied, which must add no other key. */
+void progress_abandon_oldest(struct store *, uint64_t revision_max, uint64_t revision);
 /* Deletes the document of a change that has ended, because its key is forgotten. */
 void progress_forget_key(struct store *, const uint8_t key[COMMAND_DIGEST_BYTES]);
 /* Empties the places and failures of all unfinished changes. */

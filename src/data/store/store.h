@@ -274,11 +274,16 @@ size_t store_expired(const struct store *, uint64_t clock_ms, struct store_recor
 /* ---- Idempotency keys ---- */
 
 /* The store remembers the newest commands with a key, in log order. They are part of the replicated state, of
- * its hash and of its image. When there are STORE_KEYS_MAX, the oldest makes room for the next. A leader may have
- * them forgotten earlier (store/old_keys.h). The outcomes BASE_MOVED and KEY_REUSED are not remembered, since nothing was decided. Nor are
- * replays: the first command stays in its place. The key of a bulk change or an import comes here only when
- * that has ended (store/progress.h). */
-enum { STORE_KEYS_MAX = 1000000 };
+ * its hash and of its image. The leader has the oldest ones forgotten (store/old_keys.h). The outcomes
+ * BASE_MOVED and KEY_REUSED are not remembered, since nothing was decided. Nor are replays: the first command
+ * stays in its place. The key of a bulk change or an import comes here only when that has ended
+ * (store/progress.h). */
+enum {
+  /* The leader keeps so many, if it has the memory. Before PROTOCOL_LASTING_KEYS, each further key evicts the
+   * oldest, so never change it. */
+  STORE_KEYS_KEPT = 1000000,
+  STORE_KEYS_MAX = 1 << 30, /* that a store can hold; the leader lets writes wait before that */
+};
 
 struct store_key {
   struct command_once once;

@@ -1,4 +1,5 @@
-/* The leader keeps the idempotency keys within an eighth of the memory of its smallest voter.
+/* The leader keeps a million idempotency keys, and all those of the last minute. But they must stay within an
+ * eighth of the memory of its smallest voter.
  *
  * It logs that the oldest keys are forgotten (store/old_keys.h). A retry with a forgotten key would take
  * effect again, so the leader must have held each of them for a minute of its own term. The time before that
@@ -9,10 +10,14 @@
  *
  * - The leader forgets keys long before they reach their limit. That leaves room for its successor, which can
  *   forget none in its first minute.
- * - It spreads the last part of the room over a minute. So writes slow down, but do not stop. */
+ * - It spreads the last part of the room over a minute. So writes slow down, but do not stop.
+ *
+ * The progress of unfinished changes has a limit of its own, since their clients may never come back. */
 #include "node/internal.h"
 
+#include "base/protocol.h"
 #include "store/old_keys.h"
+#include "store/progress.h"
 
 #include <inttypes.h>
 
@@ -26,8 +31,12 @@ enum {
   FORGET_PARTS = 25,  /* the leader begins to forget */
   PACED_PARTS = 28,   /* writes begin to wait */
 
+  /* Unfinished changes may take so many parts more, and always so many bytes. */
+  UNFINISHED_PARTS = 8,
+  UNFINISHED_BYTES_MIN = 1024 * 1024,
+
   PERIOD_MS = KEY_HOLD_MS / KEY_HOLD_PERIODS,
-  ENTRY_KEYS_MAX = 4096, /* every node forgets the keys of an entry in one turn; these take a millisecond */
+  ENTRY_KEYS_MAX = 2048, /* every node forgets the keys of an entry in one turn */
   RETRY_MS = 250,        /* after an entry that was not applied; an entry too many does no harm */
   WARNING_INTERVAL_MS = 10 * 60 * 1000,
 };
@@ -36,7 +45,6 @@ static uint64_t parts_of_limit(const struct key_limit *k, uint64_t parts) {
   return k->limit_bytes * parts / LIMIT_PARTS;
 }
 
-/* Returns 0 if no limit of memory is known. */
 static uint64_t find_limit_bytes(struct node *node, const struct api_view *view) {
   if (node->options.key_bytes_max != 0) return node->options.key_bytes_max;
   uint64_t memory_bytes = node->measured.max_bytes;
@@ -45,7 +53,8 @@ static uint64_t find_limit_bytes(struct node *node, const struct api_view *view)
     const uint64_t bytes = peers_memory_limit_of(node->peers, member->id);
     if (bytes != 0 && (memory_bytes == 0 || bytes < memory_bytes)) memory_bytes = bytes;
   }
-  return memory_bytes / MEMORY_SHARE;
+  const uint64_t store_bytes_max = (uint64_t)STORE_KEYS_MAX * STORE_KEY_MEMORY_BYTES;
+  return memory_bytes != 0 ? smaller_of(memory_bytes / MEMORY_SHARE, store_bytes_max) : store_bytes_max;
 }
 
 /* ---- The age of keys ---- */
@@ -70,30 +79,52 @@ static uint64_t held_revision(const struct key_limit *k) {
 
 /* ---- Forgetting ---- */
 
-static void forget_old_keys(struct node *node, uint64_t bytes) {
+static void propose(struct node *node, const struct command *command) {
   struct key_limit *k = &node->key_limit;
-  const struct store *store = replica_store(node->replica);
-  if (replica_applied(node->replica) < k->proposed_index && node->outbox.now_ms < k->retry_ms) return;
-
-  /* The keys of changes are larger than the others, so this goes by the average. */
-  const uint64_t excess_bytes = bytes - parts_of_limit(k, KEPT_PARTS);
-  const uint64_t keys_n =
-      smaller_of(1 + excess_bytes * store_idempotency_key_count(store) / bytes, ENTRY_KEYS_MAX);
-  const struct command forget = {.type = COMMAND_FORGET_KEYS,
-                                 .revision = store_old_keys_revision(store, keys_n, held_revision(k))};
-  if (forget.revision == 0) return;
-  assert(forget.revision <= held_revision(k));
 
   /* On a full disk the clients' deletes need room for their keys, so this entry may use their reserve. */
   const struct api_view *view = node_view(node);
   if (view->writes_stopped != NULL || (view->disk_full != NULL && !view->has_delete_reserve)) return;
 
-  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&forget));
+  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(command));
   if (entry == NULL) return;
-  command_encode(&forget, entry->data);
+  command_encode(command, entry->data);
   replica_propose(node->replica, entry, 0, NULL);
   k->proposed_index = replica_last_proposal(node->replica);
   k->retry_ms = node->outbox.now_ms + RETRY_MS;
+}
+
+/* Returns how many of the oldest keys should go now, if they are old enough. */
+static uint64_t count_excess_keys(const struct node *node, uint64_t keys_n, uint64_t bytes) {
+  const struct key_limit *k = &node->key_limit;
+
+  /* Waiting for a whole entry's keys keeps these entries rare. */
+  if (keys_n >= node->options.keys_kept + ENTRY_KEYS_MAX) return ENTRY_KEYS_MAX;
+  if (bytes <= parts_of_limit(k, FORGET_PARTS)) return 0;
+
+  /* The keys of changes are larger than the others, so this goes by the average. */
+  const uint64_t excess_bytes = bytes - parts_of_limit(k, KEPT_PARTS);
+  return smaller_of(1 + excess_bytes / (bytes / keys_n), ENTRY_KEYS_MAX);
+}
+
+static void forget_old_keys(struct node *node, uint64_t bytes) {
+  const struct key_limit *k = &node->key_limit;
+  const struct store *store = replica_store(node->replica);
+  const uint64_t keys_n = count_excess_keys(node, store_idempotency_key_count(store), bytes);
+  const uint64_t revision = store_old_keys_revision(store, keys_n, held_revision(k));
+  assert(revision <= held_revision(k));
+  if (revision != 0) propose(node, &(struct command){.type = COMMAND_FORGET_KEYS, .revision = revision});
+}
+
+/* The change keeps its key, so this needs no minute: a retry cannot continue, but repeats nothing. */
+static void abandon_old_change(struct node *node) {
+  const struct store *store = replica_store(node->replica);
+  if (store_progress_bytes(store) <= UNFINISHED_BYTES_MIN) return;
+  const uint64_t bytes = store_collection_bytes(store, slice_of(UNFINISHED_COLLECTION));
+  if (bytes <= UNFINISHED_BYTES_MIN || bytes <= parts_of_limit(&node->key_limit, UNFINISHED_PARTS)) return;
+  if (replica_protocol_version(node->replica) < PROTOCOL_ABANDON_CHANGE) return;
+  propose(node, &(struct command){.type = COMMAND_ABANDON_CHANGE,
+                                  .revision = store_oldest_progress_revision(store)});
 }
 
 /* ---- Slowing writes down ---- */
@@ -140,9 +171,13 @@ void key_limit_step(struct node *node) {
   }
   if (k->term == 0 || node->outbox.now_ms >= k->next_period_ms) begin_period(node);
 
-  if (k->limit_bytes == 0) return;
   const uint64_t bytes = store_forgettable_key_bytes(store);
-  if (bytes > parts_of_limit(k, FORGET_PARTS)) forget_old_keys(node, bytes);
+  const bool awaits_entry =
+      replica_applied(node->replica) < k->proposed_index && node->outbox.now_ms < k->retry_ms;
+  if (!awaits_entry) {
+    abandon_old_change(node);
+    forget_old_keys(node, bytes);
+  }
 
   /* Each entry that is not applied yet may bring a key. */
   const uint64_t room_n = saturating_sub(allowed_bytes(node, bytes), bytes) / STORE_KEY_MEMORY_BYTES;
@@ -152,7 +187,8 @@ void key_limit_step(struct node *node) {
 uint64_t key_limit_wakeup_ms(const struct node *node) {
   const struct key_limit *k = &node->key_limit;
   if (k->index_max == 0) return UINT64_MAX;
-  const bool is_watched =
-      store_forgettable_key_bytes(replica_store(node->replica)) > parts_of_limit(k, WATCHED_PARTS);
+  const struct store *store = replica_store(node->replica);
+  const bool is_watched = store_forgettable_key_bytes(store) > parts_of_limit(k, WATCHED_PARTS) ||
+                          store_idempotency_key_count(store) > node->options.keys_kept;
   return is_watched ? k->next_period_ms : UINT64_MAX;
 }

@@ -117,6 +117,7 @@ static void begin_entry(struct written_hashes *w, const struct reading *r, const
     break;
   case COMMAND_CLOCK:
   case COMMAND_FORGET_KEYS:
+  case COMMAND_ABANDON_CHANGE:
   case COMMAND_PROGRESS:
   case COMMAND_RAISE_COUNTER:
     break;

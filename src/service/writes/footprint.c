@@ -386,6 +386,7 @@ static bool begin_entry(struct footprint *f, const struct exchange *x, bool is_c
   case COMMAND_NOTES:
   case COMMAND_CLOCK:
   case COMMAND_FORGET_KEYS:
+  case COMMAND_ABANDON_CHANGE:
   case COMMAND_PROGRESS:
   case COMMAND_DECLARE_INDEX:
   case COMMAND_REMOVE_INDEX:

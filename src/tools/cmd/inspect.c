@@ -321,7 +321,7 @@ static void print_command(const struct log_record *record, FILE *out) {
   if (uniqueness_refuses_arrays(command.unique)) fputs(", refuses arrays", out);
   if (command.protocol != 0) fprintf(out, "to version %" PRIu64, command.protocol);
   if (command.type == COMMAND_RAISE_COUNTER) fprintf(out, " to %" PRIu64, command.counter);
-  if (command.type == COMMAND_FORGET_KEYS) fprintf(out, "up to revision %" PRIu64, command.revision);
+  if (command.type == COMMAND_FORGET_KEYS || command.type == COMMAND_ABANDON_CHANGE) fprintf(out, "up to revision %" PRIu64, command.revision);
   if (command.type == COMMAND_MARK) fprintf(out, "%016" PRIx64, command.mark.id);
   if (command.type == COMMAND_CLOCK)
     fprintf(out, "%" PRIu64 " ms", command.clock_ms);

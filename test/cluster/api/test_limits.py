@@ -132,7 +132,7 @@ CONSTANTS = {
     "References": ("REFERENCES_MAX", 1),
     "Collections with a search": ("SEARCHES_MAX", 1),
     "Bytes of a transaction's documents, after patches": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),
-    "Idempotency keys remembered": ("STORE_KEYS_MAX", 1),
+    "Idempotency keys remembered": ("STORE_KEYS_KEPT", 1),
     "Interrupted bulk updates and imports that a retry can continue": ("UNFINISHED_CHANGES_MAX", 1),
     "Requests under way on a connection": ("PIPELINE_MAX", 1),
     "Seconds to send headers": ("HEAD_DEADLINE_MS", 1000),

@@ -1,6 +1,6 @@
 /* Goal: a command with an idempotency key takes effect once, however often it is applied, and every later
- * time is answered with what became of the first; the newest million of keys are remembered, in log order,
- * whatever comes; they are part of the state, of its hash, of its images and views; and no bytes are taken
+ * time is answered with what became of the first; keys are remembered in log order, and before protocol 18
+ * only the newest million; they are part of the state, of its hash, of its images and views; and no bytes are taken
  * for a key that no command has left. */
 #include "store_images.h"
 
@@ -238,32 +238,32 @@ TEST(few_keys_take_little_memory) {
 TEST(the_newest_million) {
   const size_t before = allocated_bytes();
   struct store *store = store_new(test_hash_key);
-  remember(store, 0, STORE_KEYS_MAX);
-  const size_t per_key = (allocated_bytes() - before) / STORE_KEYS_MAX;
+  remember(store, 0, STORE_KEYS_KEPT);
+  const size_t per_key = (allocated_bytes() - before) / STORE_KEYS_KEPT;
   print_message("%zu bytes a key\n", per_key);
   assert_true(per_key <= 80);
-  assert_int_equal(store_idempotency_key_count(store), STORE_KEYS_MAX);
+  assert_int_equal(store_idempotency_key_count(store), STORE_KEYS_KEPT);
   assert_true(is_known(store, 0));
 
-  uint64_t n = STORE_KEYS_MAX;
+  uint64_t n = STORE_KEYS_KEPT;
   const struct command_once oldest = once_of(0, 0);
   const struct command again = with(drop_command("none"), &oldest);
   assert_replayed(store, ++n, &again, STORE_DROPPED, 1);
   struct store_view *view = store_view_take(store);
   struct bytes image = encode_view(view);
-  assert_true(store_view_numbers(view)->keys == STORE_KEYS_MAX);
+  assert_true(store_view_numbers(view)->keys == STORE_KEYS_KEPT);
 
   remember(store, n, n + 1);
   n++;
-  assert_int_equal(store_idempotency_key_count(store), STORE_KEYS_MAX);
+  assert_int_equal(store_idempotency_key_count(store), STORE_KEYS_KEPT);
   assert_false(is_known(store, 0));
   assert_true(is_known(store, 1) && is_known(store, n - 1));
 
   remember(store, n, n + 100000); /* their numbers begin anew in between */
   n += 100000;
-  assert_int_equal(store_idempotency_key_count(store), STORE_KEYS_MAX);
-  assert_false(is_known(store, n - STORE_KEYS_MAX - 2)); /* one number was the replay's */
-  assert_true(is_known(store, n - STORE_KEYS_MAX) && is_known(store, n - 1));
+  assert_int_equal(store_idempotency_key_count(store), STORE_KEYS_KEPT);
+  assert_false(is_known(store, n - STORE_KEYS_KEPT - 2)); /* one number was the replay's */
+  assert_true(is_known(store, n - STORE_KEYS_KEPT) && is_known(store, n - 1));
   struct bytes same = encode_view(view);
   assert_true(slice_equal(slice_of_bytes(&same), slice_of_bytes(&image)));
   bytes_close(&same);
@@ -272,7 +272,7 @@ TEST(the_newest_million) {
   assert_non_null(back);
   bytes_close(&image);
   assert_true(is_known(back, 0));
-  remember(back, STORE_KEYS_MAX + 1, n);
+  remember(back, STORE_KEYS_KEPT + 1, n);
   assert_true(state_hash_equal(store_state_hash(store), store_state_hash(back)));
   assert_same_stores(store, back);
 
@@ -283,9 +283,32 @@ TEST(the_newest_million) {
   bytes_close(&image);
 
   store_free(store);
-  assert_true(store_view_numbers(view)->keys == STORE_KEYS_MAX);
+  assert_true(store_view_numbers(view)->keys == STORE_KEYS_KEPT);
   while (!store_view_free_step(view, 100)) continue;
   while (!store_free_step(back, 100)) continue;
+}
+
+/* The store has no clock, so this holds however fast the writes come. */
+TEST(two_million_keys_stay_until_the_leader_has_them_forgotten) {
+  enum { KEYS = 2 * STORE_KEYS_KEPT, OLD_KEYS = STORE_KEYS_KEPT + 1, RAISE = OLD_KEYS + 1 };
+  struct store *store = store_new(test_hash_key);
+  remember(store, 0, OLD_KEYS);
+  outcome(store, RAISE, &(struct command){.type = COMMAND_RAISE_PROTOCOL, .protocol = PROTOCOL_LASTING_KEYS});
+  remember(store, RAISE, RAISE + KEYS);
+  assert_int_equal(store_idempotency_key_count(store), STORE_KEYS_KEPT + KEYS);
+
+  struct bytes image = encode_store(store);
+  store_free(store);
+  store = decode_whole(&image);
+  bytes_close(&image);
+  assert_non_null(store);
+  assert_false(is_known(store, 0)); /* the old rule has evicted it */
+  for (uint64_t n = 1; n < RAISE + KEYS; n++) assert_true(is_known(store, n) || n == OLD_KEYS);
+
+  outcome(store, RAISE + KEYS + 1, &(struct command){.type = COMMAND_FORGET_KEYS, .revision = RAISE});
+  assert_int_equal(store_idempotency_key_count(store), KEYS);
+  assert_true(!is_known(store, OLD_KEYS - 1) && is_known(store, RAISE));
+  store_free(store);
 }
 
 /* Views of every moment around the end of a chunk, released in another order. */

@@ -79,3 +79,30 @@ TEST(an_ended_change_goes_with_its_key_and_an_unfinished_one_stays) {
   assert_int_equal(store_forgettable_key_bytes(store), 0);
   store_free(store);
 }
+
+static enum progress_state state_after_abandoning(struct store *store, uint64_t up_to, uint64_t key) {
+  const struct command command = {.type = COMMAND_ABANDON_CHANGE, .revision = up_to};
+  struct stored_progress progress;
+  assert_int_equal(apply(store, store_revision(store) + 1, &command).outcome, STORE_DONE);
+  assert_true(store_find_progress(store, once_of(key, 1).key, &progress));
+  return progress.state;
+}
+
+/* A leader may log the command twice. Its revision spares a change that has moved on since. */
+TEST(an_abandoned_change_keeps_its_key_until_that_is_forgotten) {
+  struct store *store = store_new(test_hash_key);
+  begin_change(store, 1, false);
+  begin_change(store, 2, false);
+  assert_int_equal(store_oldest_progress_revision(store), 1);
+  assert_int_equal(state_after_abandoning(store, 0, 1), PROGRESS_UNFINISHED);
+  assert_int_equal(state_after_abandoning(store, 1, 1), PROGRESS_ABANDONED);
+  assert_int_equal(state_after_abandoning(store, 1, 2), PROGRESS_UNFINISHED);
+  assert_int_equal(state_after_abandoning(store, 2, 2), PROGRESS_ABANDONED);
+  assert_int_equal(state_after_abandoning(store, UINT64_MAX, 2), PROGRESS_ABANDONED);
+  assert_int_equal(store_oldest_progress_revision(store), 0);
+  assert_int_equal(store_idempotency_key_count(store), 2);
+
+  forget(store, UINT64_MAX);
+  assert_int_equal(store_progress_bytes(store), 0);
+  store_free(store);
+}

@@ -143,6 +143,7 @@ static struct command random_command(struct run *run, uint64_t revision) {
   case COMMAND_RAISE_COUNTER:
     return (struct command){.type = c.type, .collection = c.collection, .counter = draw(run, 10)};
   case COMMAND_FORGET_KEYS:
+  case COMMAND_ABANDON_CHANGE:
     return (struct command){.type = c.type, .revision = draw(run, (unsigned)revision)};
   case COMMAND_MARK:
     return (struct command){.type = c.type, .mark = {.term = revision, .id = revision}};
@@ -313,8 +314,8 @@ TEST(test_omitted_keys_count_towards_the_eviction_of_held_ones) {
   command.once = &once;
   for (int applies = 0; applies <= 1; applies++) {
     if (applies) store_make_partial(store, partial);
-    for (uint64_t revision = 1; revision <= STORE_KEYS_MAX + 5; revision++) {
-      const uint64_t retry = revision - (STORE_KEYS_MAX + 2);
+    for (uint64_t revision = 1; revision <= STORE_KEYS_KEPT + 5; revision++) {
+      const uint64_t retry = revision - (STORE_KEYS_KEPT + 2);
       once = once_of(retry < 4 ? retries[retry].key : revision, 1);
       if (applies)
         assert_int_equal(apply(store, revision, &command).replayed, retry < 4 && retries[retry].is_known);
@@ -322,7 +323,7 @@ TEST(test_omitted_keys_count_towards_the_eviction_of_held_ones) {
         foresee(partial, revision, &command);
     }
   }
-  assert_true(store_idempotency_key_count(store) < STORE_KEYS_MAX / 20);
+  assert_true(store_idempotency_key_count(store) < STORE_KEYS_KEPT / 20);
   assert_true(store_partial_memory_bytes(store) < 5 << 20);
   store_free(store);
   partial_free(partial);

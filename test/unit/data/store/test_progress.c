@@ -176,7 +176,7 @@ TEST(newer_keys_push_out_an_ended_change_but_no_unfinished_one) {
   assert_int_equal(BATCH(store, "a", .previous = 0), STORE_DONE);
   apply_entry(store, once_of(KEY + 1, REQUEST), COMMAND_BATCH, (struct command_progress){.is_last = true},
               "b");
-  for (uint64_t n = 0; n < STORE_KEYS_MAX; n++) keyed_put(store, KEY + 2 + n);
+  for (uint64_t n = 0; n < STORE_KEYS_KEPT; n++) keyed_put(store, KEY + 2 + n);
   assert_false(store_find_progress(store, once_of(KEY + 1, 0).key, &progress));
   assert_int_equal(progress_of(store, KEY).state, PROGRESS_UNFINISHED);
   store_free(store);

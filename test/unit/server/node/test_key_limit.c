@@ -93,6 +93,29 @@ TEST(old_keys_stay_while_there_is_room) {
   world_free(w);
 }
 
+/* Method: a thousand keys stand in for the million. The leader forgets them an entry's worth at a time. */
+TEST(the_keys_beyond_a_million_stay_for_their_minute) {
+  enum { KEPT = 1000, ENTRY_KEYS = 2048, KEYS = KEPT + 2 * ENTRY_KEYS };
+  struct world *w = world_new_formed(&(struct world_options){.seed = 1, .nodes = 1});
+  world_node(w, 0)->options.keys_kept = KEPT;
+  assert_int_equal(post(w, 0), STORED);
+  for (uint32_t key = 1; key < KEYS; key++) {
+    struct command_once once = {0};
+    memcpy(once.key, &key, sizeof key);
+    const struct command write = {
+        .type = COMMAND_DELETE, .collection = slice_of("c"), .id = slice_of("missing"), .once = &once};
+    assert_true(world_propose(w, 0, &write));
+  }
+
+  world_run(w, MINUTE_MS - 2000);
+  assert_int_equal(count_keys(w), KEYS);
+  assert_int_equal(post(w, 0), REPLAYED);
+  WORLD_UNTIL(w, count_keys(w) < KEPT + ENTRY_KEYS, STEP_MS);
+  world_run(w, 2 * MINUTE_MS);
+  assert_in_range(count_keys(w), KEPT, KEPT + ENTRY_KEYS - 1);
+  world_free(w);
+}
+
 TEST(each_term_has_its_own_minute) {
   struct world *w = form((struct world_options){.nodes = 3});
   fill(w);
