@@ -16,7 +16,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { certify } from '../lib/certificates.js';
 import { ask } from '../lib/client.js';
-import { withCluster } from '../lib/cluster.js';
+import { startCluster, withCluster } from '../lib/cluster.js';
 import { CLIENT_JS } from '../lib/project.js';
 import { LIMIT_MS, open, press } from '../console/browser.js';
 
@@ -80,9 +80,11 @@ const FOR_OTHER_HOSTS = {
   'vite.config.js': { "'node:net'; // 'node:tls'": "'node:tls'; //" },
 };
 
+let behind = cluster; // the cluster that the recipes name
+
 /** A recipe with the nodes of this test, and with further changes. */
 function recipe(name, host, changes = {}) {
-  const ofNodes = cluster.nodes.map(({ url }, i) => [`127.0.0.1:800${i + 1}`, `${host}:${new URL(url).port}`]);
+  const ofNodes = behind.nodes.map(({ url }, i) => [`127.0.0.1:800${i + 1}`, `${host}:${new URL(url).port}`]);
   const ofHost = host === OTHER_HOST ? FOR_OTHER_HOSTS[name] : {};
   return replaced(docs(`../packaging/proxies/${name}`), { ...Object.fromEntries(ofNodes), ...ofHost, ...changes });
 }
@@ -242,6 +244,18 @@ for (const [name, start] of Object.entries(SERVERS)) {
     const [, url] = start('127.0.0.1');
     await takesWrites(url);
     await checkLongLinks(url);
+  });
+
+  test(`${name} keeps the client that a proxy on its own host has named`, { timeout: LIMIT_MS }, async (t) => {
+    await endAll();
+    behind = await startCluster(t); // on loopback, so it is open only to this host
+    t.after(() => (behind = cluster));
+    const [url] = start('127.0.0.1');
+    await takesWrites(url);
+    const statusFor = async (client) =>
+      (await ask({ url }, 'GET', '/v1/collections/items', { headers: { 'x-forwarded-for': client } })).status;
+    assert.deepEqual([await statusFor('192.0.2.9'), await statusFor('127.0.0.1')], [401, 200]);
+    await endAll();
   });
 }
 
