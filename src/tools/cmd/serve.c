@@ -53,6 +53,10 @@ static const char *validate_cors_origins(const void *field) {
   return api_origins_validate(*(const char *const *)field);
 }
 
+static const char *validate_allowed_hosts(const void *field) {
+  return api_hosts_validate(*(const char *const *)field);
+}
+
 /* Reads a duration such as "24h". Both "off" and "0" give 0. */
 static bool read_duration_or_off(const char *text, uint64_t *ms) {
   *ms = 0;
@@ -297,6 +301,15 @@ static const struct option serve_table[] = {
         .choices = "error|warn|info|debug", /* in the order of enum node_log_level */
         .initial = "info",
         .help = "The least severe level that is logged to stderr.",
+    },
+    {
+        TEXT_OPTION("allowed-hosts", "NAME,...", FIELD(settings.allowed_hosts)),
+        .initial_help = "none",
+        .max = 4000,
+        .allowed = "host names such as db.example.org, or .example.org for a domain with all its subdomains",
+        .refuse = validate_allowed_hosts,
+        .help = "Further names by which clients without a token may reach this node over plain HTTP. A node "
+                "refuses unknown names, since a foreign web page can point its own name at the node.",
     },
     {
         CHOICE_OPTION("log-format", FIELD(log_format)),

@@ -31,6 +31,8 @@ void access_begin(struct exchange *);
 /* Makes the grant the request's own, and releases the previous one. */
 void access_hold(struct exchange *, struct grant *);
 
+/* Responds with 403 to a request whose Host header this node does not know. */
+void access_reject_host(struct exchange *);
 /* Logs who requests a change, as in "token shop drops the collection items". Logs nothing while the cluster
  * has no tokens, unless the route has ROUTE_ALWAYS_AUDITED. */
 __attribute__((format(printf, 2, 3))) void access_audit(struct exchange *, const char *format, ...);

@@ -67,6 +67,7 @@ struct api {
   bool has_tls;
   uint64_t level;
   struct cors_origin_list origins;
+  struct bytes allowed_hosts; /* the value of --allowed-hosts; owned */
 
   char token[TOKEN_DIGITS + 1];                 /* the hex token that other nodes must send to this node */
   uint8_t proof_keys[2][HTTP_PROOF_KEY_BYTES];  /* keys to verify that a client knows a cluster secret */

@@ -12,8 +12,9 @@
  * Any web page can make a browser send requests to hosts that only the browser's user can reach. Coracle
  * recognises web pages by two headers that scripts cannot set (docs/reference/connecting.md#browsers).
  *
- * Host reveals DNS rebinding, in which a page makes its own name resolve to 127.0.0.1 to pass as a page of
- * this node. Host is checked only on loopback, because only there are all valid names known.
+ * Host reveals DNS rebinding, in which a page makes its own name resolve to this node's address, to pass as a
+ * page of this node. Such a page has neither a token nor the node's certificate. So beyond loopback, where a
+ * node may have names that it does not know, only a request without both needs a known name.
  *
  * Origin names a page from another site. That page may use the node if --cors-origin lists its origin (CORS,
  * in the Fetch standard, 3.2).
@@ -49,7 +50,8 @@ static bool is_host_name(struct slice s) {
   return s.n > 0;
 }
 
-struct slice valid_host_of(struct slice authority) {
+/* Returns the host of HOST[:PORT]; .at is NULL unless it is a valid name or IP address. */
+static struct slice valid_host_of(struct slice authority) {
   struct slice port, host = split_host_and_port(authority, &port);
   return is_host_name(host) ? host : (struct slice){0};
 }
@@ -80,10 +82,10 @@ bool origin_is_well_formed(struct slice origin) {
   return split_origin(origin, &scheme, &host, &port) == NULL;
 }
 
-static bool next_origin(const char **list, struct slice *origin) {
+static bool next_list_item(const char **list, struct slice *item) {
   if (*list == NULL) return false;
   const size_t n = strcspn(*list, ",");
-  *origin = (struct slice){*list, n};
+  *item = (struct slice){*list, n};
   *list = (*list)[n] == ',' ? *list + n + 1 : NULL;
   return true;
 }
@@ -91,7 +93,7 @@ static bool next_origin(const char **list, struct slice *origin) {
 const char *api_origins_validate(const char *list) {
   struct slice origin, scheme, host, port;
   if (strcmp(list, "*") == 0) return NULL;
-  while (next_origin(&list, &origin)) {
+  while (next_list_item(&list, &origin)) {
     if (slice_is(origin, "*")) return "has * together with other origins: use * alone to allow all origins";
     const char *error = split_origin(origin, &scheme, &host, &port);
     if (error != NULL) return error;
@@ -113,7 +115,7 @@ void origins_init(struct cors_origin_list *origins, const char *list) {
   uint64_t number = 0;
   *origins = (struct cors_origin_list){.any = list != NULL && strcmp(list, "*") == 0};
   if (list == NULL || *list == '\0' || origins->any) return;
-  while (next_origin(&list, &origin)) {
+  while (next_list_item(&list, &origin)) {
     if (split_origin(origin, &scheme, &host, &port) != NULL) continue;
     append_lowercase(text, scheme);
     bytes_append_string(text, "://");
@@ -142,21 +144,65 @@ static bool is_same_host(const struct address *a, const struct address *b) {
   return a->family == b->family && memcmp(a->ip, b->ip, sizeof a->ip) == 0;
 }
 
-/* Names under "localhost" are always resolved locally, so no web page can control them (RFC 6761, 6.3). */
-static bool is_localhost(struct slice host) {
-  static const char end[] = ".localhost";
-  const size_t n = sizeof end - 1;
-  return slice_is_caseless(host, "localhost") ||
-         (host.n > n && strncasecmp(host.at + host.n - n, end, n) == 0);
+/* Returns true if the host is the domain, or one of its subdomains. `domain` begins with a dot. */
+static bool is_in_domain(struct slice host, struct slice domain) {
+  if (host.n < domain.n) return slice_equal_caseless(host, (struct slice){domain.at + 1, domain.n - 1});
+  return slice_equal_caseless((struct slice){host.at + host.n - domain.n, domain.n}, domain);
 }
 
-bool is_name_of_this_host(const struct api *api, struct slice authority) {
+/* Names under "localhost" are always resolved locally, so no web page can control them (RFC 6761, 6.3). */
+static bool is_localhost(struct slice host) {
+  return is_in_domain(host, slice_of(".localhost"));
+}
+
+/* Returns true if `authority` is localhost, a loopback address, or this node's configured name or address. */
+static bool is_name_of_this_host(const struct api *api, struct slice authority) {
   if (slice_is(authority, api->http_text)) return true;
   struct slice port, host = split_host_and_port(authority, &port);
   struct address address;
   if (is_localhost(host) || (api->host != NULL && slice_is_caseless(host, api->host))) return true;
   return parse_host_as_ip(host, &address) &&
          (address_is_loopback(&address) || is_same_host(&address, &api->http));
+}
+
+const char *api_hosts_validate(const char *list) {
+  struct slice name;
+  while (next_list_item(&list, &name)) {
+    if (name.n > 0 && name.at[0] == '.') name = (struct slice){name.at + 1, name.n - 1};
+    if (!is_host_name(name) || name.at[0] == '.' || name.at[name.n - 1] == '.')
+      return "is not a list of host names: write db.example.org, without a scheme or a port, or .example.org "
+             "for a domain with all its subdomains";
+  }
+  return NULL;
+}
+
+/* `list` has the form of --allowed-hosts. */
+static bool is_listed_host(struct slice host, struct slice list) {
+  struct slice name;
+  while (http_list_next(&list, &name))
+    if (name.at[0] == '.' ? is_in_domain(host, name) : slice_equal_caseless(host, name)) return true;
+  return false;
+}
+
+struct slice host_name_of_request(const struct http_request *request) {
+  struct slice host = valid_host_of(http_request_header(request, HTTP_HOST));
+  if (host.n > 1 && host.at[host.n - 1] == '.') host.n--;
+  return host;
+}
+
+bool host_header_is_known(const struct api *api, const struct http_request *request) {
+  const struct slice authority = http_request_header(request, HTTP_HOST);
+  if (authority.at == NULL) return true; /* HTTP/1.0 may omit Host; browsers never do */
+  if (is_name_of_this_host(api, authority)) return true;
+  const struct slice host = host_name_of_request(request);
+  if (host.n == 0) return false;
+  if (is_listed_host(host, slice_of_bytes(&api->allowed_hosts))) return true;
+  if (api->loopback) return false;
+
+  /* A stranger can register none of these names. A final dot would ask the public DNS for a short one. */
+  struct address address;
+  return memchr(authority.at, '.', authority.n) == NULL || parse_host_as_ip(host, &address) ||
+         is_listed_host(host, slice_of(".internal,.cluster.local"));
 }
 
 /* Returns true if the path is empty, or has only segments of unreserved characters other than "." and

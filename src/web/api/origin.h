@@ -14,11 +14,11 @@ bool origin_is_well_formed(struct slice origin);
  * loopback, where the page's name cannot be spoofed (Fetch Metadata, 2.3 and 4). */
 bool is_same_origin_request(const struct http_request *, struct slice origin, bool by_https);
 
-/* Returns the host of HOST[:PORT]; .at is NULL unless it is a valid name or IP address. */
-struct slice valid_host_of(struct slice authority);
-/* Returns true if `authority` is localhost, a loopback address, or this node's configured name or address. A
- * DNS rebinding attack cannot make a browser send any of these as Host. */
-bool is_name_of_this_host(const struct api *, struct slice authority);
+/* Returns the Host header's name or IP address, without a port or a final dot. It is empty unless valid. */
+struct slice host_name_of_request(const struct http_request *);
+/* Returns true if no page can make a browser send that Host header by DNS rebinding. A node on loopback knows
+ * fewer names than others. */
+bool host_header_is_known(const struct api *, const struct http_request *);
 /* Returns true if the Host header names this node's own address and port, so no proxy is in between. */
 bool host_header_names_this_node(const struct exchange *);
 

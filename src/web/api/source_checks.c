@@ -18,14 +18,12 @@ static void advise_first_origin(struct exchange *x, struct slice origin) {
 }
 
 bool require_allowed_origin_and_host(struct exchange *x) {
-  enum { WARNED_NAME_BYTES_MAX = 160 }; /* longer hosts and origins are not logged */
+  enum { WARNED_NAME_BYTES_MAX = 160 }; /* longer origins are not logged */
   const struct http_request *request = x->request;
   const size_t origins_n = http_request_header_count(request, HTTP_ORIGIN);
   const struct slice origin = http_request_header(request, HTTP_ORIGIN);
-  const struct slice authority = http_request_header(request, HTTP_HOST);
-  const bool is_host_allowed =
-      !x->api->loopback || is_name_of_this_host(x->api, authority) ||
-      http_request_header_count(request, HTTP_HOST) == 0; /* HTTP/1.0 may omit Host; browsers never do */
+  /* Beyond loopback, access_evaluate() checks the Host of a request that has no token. */
+  const bool is_host_allowed = !x->api->loopback || host_header_is_known(x->api, request);
   const bool is_origin_allowed =
       origins_n == 0 || (origins_n == 1 && (x->call->origin != NULL ||
                                             is_same_origin_request(request, origin, x->call->by_https)));
@@ -36,16 +34,7 @@ bool require_allowed_origin_and_host(struct exchange *x) {
     return reject_request(x, PROBLEM_MALFORMED_REQUEST,
                           "The request has the Origin header twice; send it once or not at all.");
   if (!is_host_allowed) {
-    respond_problem(&x->response, PROBLEM_HOST_NOT_ALLOWED,
-                    "This node listens on loopback only, and does not accept the Host header \"%.*s\". Use "
-                    "localhost or the node's IP address.",
-                    (int)authority.n, authority.at);
-    const struct slice host = valid_host_of(authority);
-    if (authority.n <= WARNED_NAME_BYTES_MAX && host.at != NULL)
-      access_warn(x,
-                  "a request with the Host header %.*s was refused, because this node listens on loopback "
-                  "only. A reverse proxy must send Host: localhost",
-                  (int)host.n, host.at);
+    access_reject_host(x);
     return false;
   }
   respond_problem(

@@ -29,6 +29,7 @@ struct api *api_new(const struct api_options *options) {
   api->has_tls = options->has_tls;
   api->level = options->level;
   origins_init(&api->origins, options->cors_origins);
+  if (options->allowed_hosts != NULL) bytes_append_string(&api->allowed_hosts, options->allowed_hosts);
   sodium_bin2hex(api->token, sizeof api->token, options->token, sizeof options->token);
   grants_init(&api->grants);
   if (options->is_closed) grants_deny_by_default(&api->grants);
@@ -99,6 +100,7 @@ void api_free(struct api *api) {
   sodium_memzero(&api->nonces, sizeof api->nonces);
   sodium_memzero(api->secret, sizeof api->secret);
   bytes_close(&api->origins.text);
+  bytes_close(&api->allowed_hosts);
   activity_free(api->activity);
   watchers_free(api->watchers);
   lock_table_free(api->locks);

@@ -195,7 +195,7 @@ TEST(a_follower_sends_on_what_could_not_follow) {
       {"127.0.0.1:8001", "X-Forward: 1\r\nReferer: x\r\n", true, true},
       {"127.0.0.1:8001", "", false, true},  /* its own address, as it says */
       {"localhost:8001", "", false, false}, /* a container's port, published */
-      {"db.example:8001", "", false, false},
+      {"db.internal:8001", "", false, false},
       {"coracle", "", false, false},
   };
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -122,16 +122,65 @@ TEST(a_loopback_port_knows_the_name_it_was_given) {
   client_close(&c);
 }
 
-/* It may have names that it does not know. */
-TEST(any_other_port_takes_every_host) {
+static void assert_host(struct client *c, const char *host, bool is_known) {
+  c->host = host;
+  ask(c, "GET", "/v1/collections", NULL, NULL);
+  if (c->status != (is_known ? 200 : 403)) fail_msg("%s gets %d", host, c->status);
+}
+
+TEST(any_other_port_knows_the_names_that_no_stranger_can_have) {
+  static const char *const known[] = {"10.0.0.1",        "[2001:db8::1]:8001",      "db1:8001",
+                                      "a.localhost",     "host.docker.INTERNAL:80", "c.shop.svc.cluster.local.",
+                                      "own.example:8001", "DB.example.org:8001",     "db.example.org.",
+                                      "example.net",     "a.b.example.net"};
+  static const char *const others[] = {"evil.example",     "ai.",           "10.0.0.1.evil.example",
+                                       "internal.example", "a.notinternal", "a.local",
+                                       "a.db.example.org", "example.org",   "notexample.net",
+                                       ""};
   struct client c;
-  open_at(&c, false, NULL);
-  c.host = "db.example";
-  for (size_t i = 0; i < REQUESTS_N; i++) {
-    ask_number(&c, i, "");
-    assert_int_equal(c.status, requests[i].status);
-  }
+  client_open_with(&c, LEADER,
+                   (struct api_options){.host = "own.example", .allowed_hosts = "db.example.org,.example.net"});
+  for (size_t i = 0; i < sizeof known / sizeof *known; i++) assert_host(&c, known[i], true);
+  for (size_t i = 0; i < sizeof others / sizeof *others; i++) assert_host(&c, others[i], false);
   client_close(&c);
+
+  client_open_with(&c, LEADER, (struct api_options){.loopback = true, .allowed_hosts = "db.example.org"});
+  assert_host(&c, "db.example.org", true);
+  assert_host(&c, "db1", false);
+  client_close(&c);
+}
+
+TEST(an_unknown_name_gets_only_what_needs_no_right) {
+  static const char *const exempt[] = {"/livez", "/readyz", "/client.js", "/openapi.json"};
+  for (enum client_view view = LEADER; view <= FOLLOWER; view++) {
+    struct client c;
+    client_open(&c, view, API_FORWARD_WRITES);
+    c.host = "evil.example:8001";
+    for (size_t i = 0; i < sizeof exempt / sizeof *exempt; i++) {
+      ask(&c, "GET", exempt[i], NULL, NULL);
+      assert_int_equal(c.status, 200);
+    }
+    ask(&c, "GET", "/", "Accept: text/html\r\n", NULL);
+    assert_int_equal(c.status, 200);
+
+    ask(&c, "GET", "/v1/cluster", NULL, NULL);
+    assert_problem(&c, 403, "host_not_allowed");
+    assert_non_null(strstr(c.body, "--allowed-hosts evil.example."));
+    /* The leader would take a token that it does not know for none. */
+    ask(&c, "PUT", ITEMS "/a", JSON "Authorization: Bearer made-up\r\n", "{}");
+    assert_problem(&c, 403, "host_not_allowed");
+
+    c.is_encrypted = true; /* a browser has checked the certificate against that name */
+    ask(&c, "GET", "/v1/cluster", NULL, NULL);
+    assert_int_equal(c.status, 200);
+    client_close(&c);
+  }
+}
+
+TEST(allowed_hosts_are_names_or_domains) {
+  static const char *const wrong[] = {"", "*", ".", "..a", "a.", "a,,b", "a,", "*.a", "a:80", "http://a", "a, b"};
+  assert_null(api_hosts_validate("db.example.org,.example.net"));
+  for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) assert_non_null(api_hosts_validate(wrong[i]));
 }
 
 /* ---- Origin ---- */
