@@ -38,6 +38,7 @@ x-environment: &environment
   CORACLE_OPEN: "1" # requests need no token; remove this before you publish a port beyond 127.0.0.1
   CORACLE_SECRET_FILE: /etc/coracle/secret
   CORACLE_FOLLOWER_WRITES: forward # a redirect would name an address that only the containers know
+  CORACLE_REPLACES_LOST_CLUSTER: "${CORACLE_REPLACES_LOST_CLUSTER:-0}" # set it in .env before you restore another cluster
 
 services:
   a:

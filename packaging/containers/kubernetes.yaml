@@ -100,6 +100,7 @@ spec:
                 fieldRef: {fieldPath: metadata.namespace}
             - name: CORACLE_PEERS
               value: coracle-0.coracle:8000,coracle-1.coracle:8000,coracle-2.coracle:8000
+            - {name: CORACLE_REPLACES_LOST_CLUSTER, value: "0"} # "1" for a new cluster that gets a lost one's backup
           ports:
             - {name: election, containerPort: 8000, protocol: UDP}
             - {name: http, containerPort: 8001, protocol: TCP}

@@ -134,6 +134,11 @@ def check_procedures(operator: Operator, project: str) -> None:
     operator.check_cluster()
     assert operator.paste("echo nonsense | docker compose exec -T a coracle restore --check -").returncode == 1
 
+    operator.type("docker compose down --volumes")
+    (replace,) = steps("All volumes are lost")
+    assert " restored" in operator.type(replace)
+    operator.check_cluster()
+
 
 def test_a_new_installation(operator: Operator) -> None:
     """Goal: one container becomes three, with its document, and every procedure works."""

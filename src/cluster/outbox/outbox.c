@@ -266,6 +266,11 @@ void storage_persist(struct storage *s, const struct coracle_raft_persist *raft)
   if (raft->sequence != 0) put(s, (struct node_persist){.raft = raft});
 }
 
+void storage_persist_start(struct storage *s, const struct coracle_raft_persist *raft) {
+  assert(s->identity_due && raft->sequence == 0); /* so every message of the core waits for it */
+  put(s, (struct node_persist){.raft = raft});
+}
+
 /* Data that the core does not know of takes the core's sequence of the data before it. */
 static uint64_t last_core_sequence(const struct storage *s) {
   const struct unstored *before = queue_at(&s->unstored, s->unstored.n - 1);

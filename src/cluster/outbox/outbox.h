@@ -131,6 +131,9 @@ void storage_close(struct storage *);
 /* Takes the data of one step of the core; to be called before its messages are sent, which may depend on
  * it. */
 void storage_persist(struct storage *, const struct coracle_raft_persist *);
+/* Takes the vote and the snapshot from which a new core will start, and of which that core knows no sequence.
+ */
+void storage_persist_start(struct storage *, const struct coracle_raft_persist *);
 /* Takes a chunk of an image of the replica's own. Returns the node's sequence for it. */
 uint64_t storage_persist_image(struct storage *, const struct coracle_raft_persist *);
 /* Has the disk delete everything from before the forget of that revision. Returns the sequence for it. */

@@ -294,9 +294,6 @@ struct coracle_raft_entry **disk_loaded_entries(struct slice loaded, size_t *n);
 
 /* ---- For `coracle recover` ---- */
 
-/* The new snapshot's index is at least this far beyond the old log. No node lags by so many entries. */
-#define DISK_RECOVERY_MARGIN (UINT64_C(1) << 32)
-
 /* Another identity with one snapshot, in place of everything. */
 struct disk_replacement {
   uint64_t id;                                  /* of the node */

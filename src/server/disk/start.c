@@ -7,6 +7,7 @@
 
 #include "base/member_data.h"
 #include "base/memory.h"
+#include "base/recovery.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -190,7 +191,7 @@ static int read_log(struct disk *disk, struct disk_found *found, const struct un
    * made is far beyond the log, or right after it up to 0.3.0. The data that it was to replace is whole. */
   disk->has_unborn = unborn->index != 0;
   if (!disk->has_unborn || unborn->index == found->last_index + 1) return 0;
-  if (unborn->index >= found->last_index + DISK_RECOVERY_MARGIN) return 0;
+  if (unborn->index >= found->last_index + RECOVERY_MARGIN) return 0;
   return refuse_foreign(unborn->index, &unborn->stamp, fault);
 }
 

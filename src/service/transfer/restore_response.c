@@ -87,6 +87,8 @@ enum api_action restore_respond_finished(struct exchange *x, const struct restor
   if (r->anyone.must_store || r->anyone.revision != 0)
     append_permissions("anyone_limited", &r->anyone.limit, &body);
   if (r->anyone.is_wider) append_permissions("anyone_skipped", &r->anyone.wanted, &body);
+  if (!r->is_dry_run && api_is_closed(x->api) && x->api->grants.tokens_n == 0)
+    field_bool(&body, "needs_token", true);
   if (r->tokens_left_out > 0) field_u64(&body, "tokens_left_out", r->tokens_left_out);
   if (r->tokens_n > 0) field_u64(&body, "tokens", r->tokens_n);
   if (r->tokens_n > 0 && !r->is_dry_run) {

@@ -28,6 +28,9 @@ static void read_first(struct backup_text *text, struct slice line, const struct
   if (json_member(first, "time", &value) && json_type(value) == JSON_STRING)
     snprintf(text->time, sizeof text->time, "%.*s", (int)strspn(value.at + 1, "0123456789-:.TZ"),
              value.at + 1);
+  if (!backup_time_read(parsed->time, &text->wall_ms)) text->wall_ms = 0;
+  if (parsed->cluster.n > 0 && json_type(parsed->cluster) == JSON_STRING)
+    snprintf(text->cluster, sizeof text->cluster, "%.*s", (int)parsed->cluster.n - 2, parsed->cluster.at + 1);
   text->has_tokens = text->version == BACKUP_VERSION_TOKENS ||
                      (json_member(first, "tokens", &value) && slice_is(value, "true"));
   text->is_partial = parsed->is_partial;

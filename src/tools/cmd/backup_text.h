@@ -3,6 +3,7 @@
 #define CORACLE_CMD_BACKUP_TEXT_H
 
 #include "base/bytes.h"
+#include "base/cluster_id.h"
 #include "transfer/backup.h"
 
 enum backup_verdict {
@@ -33,6 +34,8 @@ struct backup_text {
   /* From the first line. Fields that it lacks are zero. */
   uint64_t documents, revision, version;
   char time[sizeof "2027-01-15T03:00:07.123Z"]; /* only characters that a time can have */
+  uint64_t wall_ms;                             /* that time since 1970 */
+  char cluster[CLUSTER_ID_TEXT_BYTES];          /* the id of the cluster that has made it */
   bool has_tokens;
   bool is_partial;  /* the backup has only the collections that its creator could read */
   bool is_of_token; /* the partial backup was made with a token, not anonymously */

@@ -267,16 +267,6 @@ static size_t read_snapshot_bytes(void *argument, uint8_t *out, size_t n) {
   return got;
 }
 
-/* Clients may remember revisions that this node lacks, and those of another recovery of the same directory.
- * The margin skips the former. The time in microseconds skips the latter, since no cluster writes a million
- * entries a second. If the clock is wrong, or the log ahead of it, its low bits still tell recoveries apart.
- */
-uint64_t recovery_first_revision(uint64_t last_index, uint64_t wall_ms) {
-  const uint64_t least = last_index + DISK_RECOVERY_MARGIN, wall_us = wall_ms * 1000;
-  if (wall_us >= least && wall_ms < (UINT64_C(1) << 52) / 1000) return wall_us;
-  return least + wall_us % (UINT64_C(1) << 42);
-}
-
 /* Returns the metadata of the new cluster's snapshot, as if the node had led the next term and made itself
  * the only voter. */
 static struct coracle_raft_snapshot make_snapshot_metadata(const struct recovery *recovery,

@@ -13,6 +13,7 @@
 #define CORACLE_CMD_RECOVER_H
 
 #include "base/fence.h"
+#include "base/recovery.h"
 #include "offline/offline.h"
 
 struct recover_options {
@@ -62,9 +63,6 @@ struct recovered_node_identity {
   uint64_t start_min; /* minimum for the number that grows with each node start: the Unix time in ms */
   uint64_t salt_seed;
 };
-
-/* Returns the first revision of a cluster that is recovered at that time from a log with that last index. */
-uint64_t recovery_first_revision(uint64_t last_index, uint64_t wall_ms);
 
 /* Reads the directory and fills in *recovery, changing nothing. `key` seeds the store's hash function. Fails
  * like disk_read(), or with CORACLE_ENOTFOUND if there is nothing to recover or no such revision. */

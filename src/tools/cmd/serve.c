@@ -122,6 +122,13 @@ static const struct option serve_table[] = {
                 "are lost, 'coracle recover' makes it the cluster.",
     },
     {
+        FLAG_OPTION("replaces-lost-cluster", FIELD(settings.replaces_lost_cluster)),
+        .help =
+            "If this node creates a cluster, begin its revisions beyond those of any earlier cluster. Then "
+            "no old ETag matches, and fencing tokens keep growing. Give it to all new nodes before you "
+            "restore a lost cluster's backup. It does nothing on a node that restarts or joins.",
+    },
+    {
         ADDRESS_OPTION("http", "HOST:PORT", FIELD(http)),
         .names = FIELD(settings.names),
         .initial_help = "127.0.0.1 and the first free port from 8001",
@@ -297,12 +304,6 @@ static const struct option serve_table[] = {
                 "all nodes.",
     },
     {
-        CHOICE_OPTION("log-level", FIELD(log_level)),
-        .choices = "error|warn|info|debug", /* in the order of enum node_log_level */
-        .initial = "info",
-        .help = "The least severe level that is logged to stderr.",
-    },
-    {
         TEXT_OPTION("allowed-hosts", "NAME,...", FIELD(settings.allowed_hosts)),
         .initial_help = "none",
         .max = 4000,
@@ -310,6 +311,12 @@ static const struct option serve_table[] = {
         .refuse = validate_allowed_hosts,
         .help = "Further names by which clients without a token may reach this node over plain HTTP. A node "
                 "refuses unknown names, since a foreign web page can point its own name at the node.",
+    },
+    {
+        CHOICE_OPTION("log-level", FIELD(log_level)),
+        .choices = "error|warn|info|debug", /* in the order of enum node_log_level */
+        .initial = "info",
+        .help = "The least severe level that is logged to stderr.",
     },
     {
         CHOICE_OPTION("log-format", FIELD(log_format)),

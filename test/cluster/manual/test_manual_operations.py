@@ -89,6 +89,7 @@ def test_the_life_of_a_cluster(tmp_path, early):
         # The cluster from the backup counts its revisions from the clock, and so repeats none of the first cluster's.
         old, new = (functools.partial(number_in_header, machines[name], token) for name in ("db4", "db7"))
         assert old("ETag") < begun_us < new("ETag")
+        assert int(machines["db7"].type("coracle lock report -- sh -c 'echo $CORACLE_FENCING_TOKEN'")) > new("ETag")
         assert old("Coracle-Protocol") == new("Coracle-Protocol")
         for name in ("db1", "db2", "db3"):  # The old hosts have returned, and are fenced.
             assert machines[name].run("coracle put items late {} --timeout 1s").returncode == 5  # unavailable

@@ -175,10 +175,10 @@ def image():
     return entry_point, arguments, variables, health, re.search("^VOLUME (.*)$", text, re.M)[1]
 
 
-def objects(name):
+def objects(name, folder=CONTAINERS):
     """{(kind, name): spec} of a file for Kubernetes."""
     found = {}
-    for thing in yaml.safe_load_all((CONTAINERS / name).read_text()):
+    for thing in yaml.safe_load_all((folder / name).read_text()):
         version, spec = KINDS[thing["kind"]]
         shape = {"apiVersion": version, "kind": TEXT, "metadata": METADATA, "spec": spec}
         check(thing, shape, f"{thing['kind']} {thing['metadata']['name']}")
@@ -217,6 +217,7 @@ class Engine:
 
     def __init__(self, cluster):
         self.cluster, self.containers, self.host_files, self.token = cluster, {}, {}, None
+        self.folder = shutil.copytree(CONTAINERS, cluster.folder.parent / "files", ignore=shutil.ignore_patterns(".*"))
 
     def add(self, place, name, *others):
         self.containers[name] = Container(self.cluster.folder / name, place, name, *others)
@@ -227,10 +228,18 @@ class Engine:
         for name in names:
             assert not self.containers[name].is_running or self.containers[name].stop() == 0
 
+    def succeeds(self, line, pattern):
+        try:
+            return re.search(pattern, self.type(line))
+        except AssertionError:  # the command's exit status
+            return None
+
     def type(self, line):
-        """Types a line of the manual, which may have a loop, a grep or a redirection."""
+        """Types a line of the manual, which may have a loop, a grep or a redirection, or edit a file."""
+        if line.startswith(("echo ", "sed ")):
+            return subprocess.check_output(["sh", "-c", line], cwd=self.folder, text=True)
         if loop := re.fullmatch(r"until (.*?)(?: \| grep '(.*)')?; do sleep 1; done", line):
-            return wait_until(line, lambda: re.search(loop[2] or "", self.type(loop[1])), every_s=0.2)
+            return wait_until(line, lambda: self.succeeds(loop[1], loop[2] or ""), every_s=0.2)
         command, arrow, file = re.fullmatch(rf"{self.program} (.*?)(?: ([<>])(\S+))?", line).groups()
         printed = self.do(shlex.split(command), self.host_files[file] if arrow == "<" else "")
         if arrow == ">":
@@ -257,16 +266,26 @@ class Compose(Engine):
         subprocess.run([BINARY, *words.split()], cwd=cluster.folder.parent, check=True)
         made = cluster.folder.parent / words.split()[-1]
         names = "".join(f"{place.address} {name}\n" for place, name in zip(network.hosts, services))
-        self.volumes = {}
+        self.volumes, self.environments = {}, {}
         for place, (name, service) in zip(network.hosts, services.items()):
             (volume, path), (shared, folder, access) = (mount.split(":") for mount in service["volumes"])
             assert volume in compose["volumes"] and path == data and (shared, access) == (secret_volume, "ro")
             assert service["ports"][0].endswith(f":{hosts.HTTP_PORT}")
             secret = made.read_text(), made.stat().st_mode & 0o777
             files = {f"{folder}/{made.name}": secret, "/etc/hosts": (names, 0o444)}
-            node = self.add(place, name, name, entry_point + arguments, variables | service["environment"], path, files)
+            self.environments[name] = variables | service["environment"]
+            node = self.add(place, name, name, entry_point + arguments, self.variables_of(name), path, files)
             self.volumes[f"coracle_{volume}"] = node
             cluster.nodes.append(node.start())
+
+    def variables_of(self, name):
+        """Replaces each ${NAME:-DEFAULT}, by the file .env."""
+        file = self.folder / ".env"
+        given = dict(line.split("=", 1) for line in file.read_text().splitlines()) if file.exists() else {}
+        return {
+            variable: re.sub(r"\$\{(\w+):-(\w*)\}", lambda match: given.get(match[1], match[2]), value)
+            for variable, value in self.environments[name].items()
+        }
 
     def do(self, words, stdin):
         match words:
@@ -280,6 +299,7 @@ class Compose(Engine):
                 self.containers[name].start()
             case ["compose", "up", "--detach", *names]:
                 for name in names or self.containers:
+                    self.containers[name].variables = self.variables_of(name)
                     self.containers[name].start()
             case ["compose", "rm", "--stop", "--force", *names] | ["compose", "down", *names]:
                 self.stop(names or self.containers)
@@ -313,7 +333,7 @@ class Kubernetes(Engine):
 
     def apply(self):
         """Reads kubernetes.yaml, whose objects must fit each other."""
-        specs = objects("kubernetes.yaml")
+        specs = objects("kubernetes.yaml", self.folder)
         spec = specs["StatefulSet", "coracle"]
         pod, labels = spec["template"]["spec"], spec["template"]["metadata"]["labels"]
         assert spec["serviceName"] == "coracle" and specs["Service", "coracle"]["clusterIP"] == "None"
@@ -556,5 +576,11 @@ def test_the_page(start, kind):
         node.wipe()
     follow(blocks_n=2)
     assert follow().request("DELETE", "/v1/collections/items?drop=true").status == 204
-    follow()
+    old = follow().get("/v1/collections/items/oar")
+
+    # Every revision is a possible ETag and fencing token of the lost cluster.
+    for node in cluster.nodes:
+        node.kill()
+        node.wipe()
+    assert follow().get("/v1/collections/items/oar").revision > int(old.header("coracle-revision"))
     assert blocks == []

@@ -32,6 +32,21 @@ def test_a_recovered_node_keeps_its_secret_and_private_settings(three):
     assert db1.type(kept) == before
 
 
+def test_a_cluster_that_replaces_a_lost_one(three):
+    """Goal: its revisions have jumped on all hosts, and a cluster that is in use never pretends that they have."""
+    db1, db2, db3 = three
+    replaces = "--replaces-lost-cluster"
+    db3.type(PUT)
+    refuses(db3, f"coracle setup db3 --keep-data {replaces}", "needs a new cluster")
+    db3.type("systemctl stop coracle; mv /var/lib/coracle/main /var/lib/coracle/old")
+
+    for _ in range(2):
+        db1.type(f"coracle setup db1 db2 db3 {replaces}")
+    for host in (db2, db3):
+        db1.type(f"coracle setup --invite | ssh root@{host.name} {JOIN} {replaces}")
+    assert int(db3.type("coracle lock report -- sh -c 'echo $CORACLE_FENCING_TOKEN'")) > 2**32
+
+
 def test_the_first_host(three):
     db1, db2, _ = three
     refuses(db1, "coracle setup", "give either the hosts", status=2)

@@ -69,7 +69,7 @@ def test_the_option_closed_holds_in_backups_and_restores(source, make_cluster, t
     wait_until("it serves", lambda: closed[1].get("/readyz").status == 200)
     command(*source, "token", "set", "anyone", "--may", "write", "--yes")
     command(*source, "backup", "--tokens", tmp_path / "open")
-    said = command(*closed, "restore", tmp_path / "open", "--existing", "replace", "--tokens").stdout
+    said = command(*closed, "restore", tmp_path / "open", "--existing", "replace", "--tokens", "--as-copy").stdout
     assert "skipped. To allow it, run:\n  coracle token set anyone --may write\n" in said
     assert closed[1].get("/v1/collections/items/a").status == 401
 

@@ -81,7 +81,7 @@ def test_a_restore_names_the_tokens_that_it_changes(news, tmp_path):
     assert len(news(*restore, "--without-tokens").stdout.splitlines()) == 1
     assert news(*restore, "--without-tokens", "--tokens").returncode == 2
     assert news("token", "list").stdout == before
-    assert news(*restore, "--tokens").stdout.splitlines()[1:] == [
+    assert news(*restore, "--tokens", "--as-copy").stdout.splitlines()[1:] == [
         "Tokens added: gone",
         "If you removed one of these since the backup, it works again; run 'coracle token remove NAME'.",
         "Tokens replaced by those of the backup: narrowed",

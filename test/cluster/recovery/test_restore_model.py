@@ -178,7 +178,7 @@ def test_the_way_back_from_a_disaster_may_be_interrupted(make_cluster: MakeClust
     if has_declarations:
         declarations = command(source, "declarations", CORACLE_TOKEN=ADMIN_TOKEN).stdout
         command(node, "declarations", "apply", "-", input=declarations, **host)
-    db, words = Database(node, root), ("restore", "--existing", "replace", "--tokens")
+    db, words = Database(node, root), ("restore", "--existing", "replace", "--tokens", "--as-copy")
 
     # The connection breaks behind the last part but one, and the node is killed.
     request = request_bytes("POST", "/v1/collections?existing=replace&tokens=true", file.read_bytes(), root | NDJSON)

@@ -16,7 +16,7 @@ enum restore_mode { RESTORE_FAIL, RESTORE_REPLACE, RESTORE_KEEP }; /* --existing
 struct restore_options {
   struct client_options client;
   enum restore_mode existing;
-  bool tokens, without_tokens, same_ids, check, edited, dry_run, yes;
+  bool tokens, as_copy, without_tokens, same_ids, check, edited, dry_run, yes;
   const char *tables;  /* NULL: all collections */
   const char *declare; /* NULL: --existing keep changes no collection that has declarations */
   const char *file;

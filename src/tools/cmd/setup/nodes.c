@@ -349,6 +349,19 @@ bool nodes_check_data(struct setup *setup) {
                     GROUPED(data.documents), path);
 }
 
+bool nodes_check_jump(const struct setup *setup) {
+  struct recovery data = {0};
+  if (setup->has_unused_cluster || access(setup->data_dir, F_OK) != 0) return true;
+  if (!summarize_data(setup, &data)) return false;
+
+  /* The directory has no cluster, or an earlier run has made the jump. */
+  if (data.last_index == 0 || data.last_index >= RECOVERY_MARGIN) return true;
+  return setup_fail(
+      "--replaces-lost-cluster needs a new cluster, but %s has one that is in use. To begin again, "
+      "stop all its nodes, and move that directory and %s away on each host",
+      setup->data_dir, setup->files[FILE_SETTINGS].path);
+}
+
 bool nodes_check_instances(const struct setup *setup) {
   glob_t found;
   if (setup->is_repeated || glob("/var/lib/coracle/*", 0, NULL, &found) != 0) return true;
@@ -392,6 +405,7 @@ static pid_t start_private_node(const struct setup *setup) {
   setenv("CORACLE_HTTP", own_node.node, 1);
   setenv("CORACLE_EXPECT", "1", 1);
   setenv("CORACLE_LOG_LEVEL", "error", 1);
+  if (setup->options.replaces_lost_cluster) setenv("CORACLE_REPLACES_LOST_CLUSTER", "1", 1);
   _exit(serve_command(1, (char *[]){(char[]){"serve"}, NULL}));
 }
 

@@ -74,6 +74,12 @@ static const struct option OPTIONS[] = {
                 "tokens.",
     },
     {
+        FLAG_OPTION("replaces-lost-cluster", FIELD(replaces_lost_cluster)),
+        .has_no_variable = true,
+        .help = "Begin the new cluster's revisions beyond those of any earlier cluster, before you restore a "
+                "lost cluster's backup. With --join it does nothing.",
+    },
+    {
         FLAG_OPTION("set-aside", FIELD(set_aside)),
         .has_no_variable = true,
         .help = "With --join, rename the data directory if the node cannot join with it, and join as a new "
@@ -250,6 +256,7 @@ static bool plan(struct setup *setup) {
   if (options->join != NULL && !nodes_find_cluster(setup)) return false;
   if (!nodes_check_data(setup) || !nodes_check_instances(setup)) return false;
   if (options->join != NULL && !nodes_check_name(setup)) return false;
+  if (options->join == NULL && options->replaces_lost_cluster && !nodes_check_jump(setup)) return false;
   if (creates_cluster(setup) && !claim_creation(setup)) return false;
   if (setup->is_running && !setup->has_systemd && changes_host(setup))
     return setup_fail("a node is using %s, and systemd does not run it: stop that node first",
@@ -265,8 +272,8 @@ static bool make_service_directory(const struct setup *setup, const char *path) 
 }
 
 /* The package's node has made a cluster of its own. With that, a standby would not start, and an added node
- * might lead it and never meet the others. One level down, commands that look for data directories do not see
- * it. */
+ * might lead it and never meet the others. Nor would its revisions jump. One level down, commands that look
+ * for data directories do not see it. */
 static bool set_unused_cluster_aside(const struct setup *setup) {
   struct bytes path = {0};
   bytes_printf(&path, "%s.unused-XXXXXX", setup->data_dir);
@@ -304,8 +311,8 @@ static bool set_unfit_data_aside(const struct setup *setup) {
 
 static bool prepare_data_directory(const struct setup *setup) {
   char path[SETUP_VALUE_MAX];
-  if (setup->options.join != NULL && setup->has_unused_cluster && !set_unused_cluster_aside(setup))
-    return false;
+  const bool needs_new_node = setup->options.join != NULL || setup->options.replaces_lost_cluster;
+  if (needs_new_node && setup->has_unused_cluster && !set_unused_cluster_aside(setup)) return false;
   if (setup->has_unfit_data && !(setup_files_keep_keys(setup) && set_unfit_data_aside(setup))) return false;
   memcpy(path, setup->data_dir, sizeof path);
   return make_service_directory(setup, dirname(path)) && make_service_directory(setup, setup->data_dir);

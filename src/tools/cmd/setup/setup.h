@@ -35,7 +35,7 @@ enum {
 struct setup_options {
   struct option_arguments hosts;
   const char *join, *host;
-  bool invite, standby, keep_data, set_aside, dry_run;
+  bool invite, standby, keep_data, replaces_lost_cluster, set_aside, dry_run;
   uint64_t timeout_ms;
 };
 
@@ -127,6 +127,8 @@ bool nodes_check_name(struct setup *);
 /* Checks that the set-up would neither hide nor lose what the data directory holds, and that no other host
  * runs the same node. */
 bool nodes_check_data(struct setup *);
+/* Checks that --replaces-lost-cluster gets its jump of the revisions. Call it after nodes_check_data(). */
+bool nodes_check_jump(const struct setup *);
 /* Checks that no second node on this host, such as coracle@b, would lose its secret. */
 bool nodes_check_instances(const struct setup *);
 /* Creates the cluster on loopback, closes it, and prints its first token. */

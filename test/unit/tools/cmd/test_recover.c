@@ -271,7 +271,7 @@ TEST(test_only_what_was_cut_short_is_removed) {
     int64_t after_last;
     uint64_t generation;
     bool is_removed;
-  } cases[] = {{1, 3, true}, {DISK_RECOVERY_MARGIN, 3, true}, {1, 4, false}, {2, 3, false}, {0, 3, false}};
+  } cases[] = {{1, 3, true}, {RECOVERY_MARGIN, 3, true}, {1, 4, false}, {2, 3, false}, {0, 3, false}};
   for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
     struct scene scene = scene_new(SCENE_LOG, 9);
     const struct disk_options options = scene_options();
