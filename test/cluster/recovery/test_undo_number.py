@@ -154,7 +154,7 @@ def test_a_number_is_a_collection_only_beside_to(node):
     db = Database(node)
     number = number_of(db.delete("people?drop=true"))
     db.put(f"{number}/a", {})
-    emptied = number_of(db.delete(str(number)))
+    emptied = number_of(db.delete(f"{number}?drop=true"))
     assert all("add --to" in undo(node, number, *more, status=USAGE) for more in (["a"], ["--until", emptied]))
 
     undo(node, number)
