@@ -222,6 +222,8 @@ export class Cluster {
     const [error, location] = [errorOfResponse(response), headers.get('Location')];
     if (status === 307 && error.code === 'not_leader') {
       this.#nodes.followNode(node, location);
+    } else if (status === 403 && error.code === 'not_leader') {
+      this.#nodes.followNode(node, error.problem.leader?.http); // a follower that rejects writes
     } else if (status < 400 && status !== 304) {
       throw new Redirect(status, location, status >= 307 && this.#nodes.followProxy(node, location, path));
     }

@@ -216,7 +216,7 @@ def test_a_bulk_command_keeps_only_its_fields(node: Node, is_batch: bool) -> Non
 @pytest.mark.parametrize("method, path, body, last_line", [
     ("PATCH", ALL, PAID, "Reverted items/1, items/2, items/3 and 2 more"),
     ("DELETE", "lists/a", None, "Reverted items/1, items/2, items/3 and 2 more"),
-    ("DELETE", "tags", None, "Restored tags/1"),
+    ("DELETE", "tags?drop=true", None, "Restored tags/1"),
     ("DELETE", "items/1", None, "Restored items/1, tags/1"),
     ("PUT", "tags/2", {}, "Deleted tags/2"),
 ])

@@ -492,7 +492,7 @@ def test_every_format_has_a_backup():
 @pytest.mark.parametrize("name", BACKUP_CHECKS)
 def test_a_backup(make_cluster, name):
     node, _ = make_cluster(1).start().wait_formed()
-    run(node.folder, "restore", "--tokens", "--node", node.address, FOLDER / f"{name}.backup", status=0)
+    run(node.folder, "restore", "--tokens", "--as-copy", "--node", node.address, FOLDER / f"{name}.backup", status=0)
     then = noted_of(name)["documents"]
     restored = {name: body.decode() for name, (body, _) in documents(node).items()}
     assert restored == {(d["collection"], d["id"]): d["body"] for d in then}
