@@ -29,6 +29,7 @@ def settings_of(build: Path) -> dict[str, list[str]]:
         "distance": [f"ARGS={COMPARISON} --link-ms 2", STEADY_LEADER],
         "export": ["ARGS=--documents 2000"],
         "failover": ["ARGS=--rounds 1"],
+        "files": [f"ARGS=--rows 200 --rounds 1 --beside {build}/release/coracle"],
         "groups": ["ARGS=--documents 2000 --rounds 1"],
         "history_cost": ["ARGS=--rounds 1 --seconds 1 --connections 4"],
         "import_by": ["ARGS=--rows 2000"],

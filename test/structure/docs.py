@@ -83,7 +83,8 @@ def parameters_of(document, item, operation):
                     "group", "buckets", "sum", "min", "max", "avg"}
     with_filters |= {"match", "words", "compute", "having"}
     names = {p["name"] for p in every if p["in"] == "query"}
-    return names - with_filters if names & {"where", "filter"} else names
+    is_import = "prune" in names  # its table has its filters
+    return names - with_filters if names & {"where", "filter"} and not is_import else names
 
 
 def check_routes(source, document):

@@ -40,6 +40,7 @@ static struct store_operation foretell(const struct exchange *x, struct import *
     return violation;
   seen_keys_add(&i->forecast.ids, digest_of_id(x, write->id), write->line);
   import_numbers_note_unstored(&i->ids, write);
+  if (i->prune != NULL) prune_note_foretold(x, i, write);
   return (struct store_operation){.outcome = exists ? STORE_REPLACED : STORE_CREATED};
 }
 

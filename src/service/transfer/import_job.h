@@ -1,10 +1,10 @@
 /* The state of one import. These files share it:
  *
  *   import.c           the endpoint, and the job's loop: prepares the writes, and proposes them
- *   import_prune.c     deletes the documents that the lines lack
  *   import_retry.c     continues the work of earlier attempts
  *   import_lines.c     checks each line, and gives it to the writer
  *   import_forecast.c  foretells the outcomes for a dry run
+ *   import_prune.c     deletes the documents that the lines lack
  *   import_results.c   writes the results, in the order of the lines */
 #ifndef CORACLE_TRANSFER_IMPORT_JOB_H
 #define CORACLE_TRANSFER_IMPORT_JOB_H
@@ -121,6 +121,8 @@ size_t prune_memory_bytes(const struct prune *);
 bool prune_is_due(const struct import *);
 /* Takes a step of IMPORT_COUNTING or IMPORT_PRUNING, and finally sets another phase. */
 enum api_action prune_step(struct exchange *, struct import *, size_t *budget);
+/* Takes a line that a dry run would have written, since that may change which documents are referred to. */
+void prune_note_foretold(const struct exchange *, struct import *, const struct write *);
 /* Returns true if deletes are in the log. The second function takes their results. */
 bool prune_awaits_result(const struct import *);
 enum api_action prune_take_result(struct exchange *, struct import *, struct replica_result *);

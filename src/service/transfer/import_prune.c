@@ -9,7 +9,8 @@
  *    again, so it has seen them all.
  *
  * It then deletes each on condition of its revision, with the actions of references. A document that others
- * still refer to is tried again later, since those may go too.
+ * still refer to is tried again later, since those may go too. So is one whose cascade would delete another
+ * document of the collection, which the file may have.
  *
  * Its part of the import's progress:
  *
@@ -56,6 +57,8 @@ struct prune {
    * their order, and a chain of references needs two. */
   ARRAY_OF(struct store_record *) left, referenced;
   uint64_t round_began_at; /* `deleted_n` when `left` was filled */
+  struct seen_keys nulled; /* the versions that only its own nulls have written; see digest_of_version() */
+  struct seen_keys held;   /* in a dry run: the ids to which the lines would refer */
   struct bulk_writer writer;
   struct bulk_delete deletion;
   bool has_proposed; /* the writer's batch is in the log */
@@ -66,6 +69,7 @@ struct prune *prune_new(struct exchange *x) {
   p->has_max = parameter_is_given(x, "max_delete");
   p->max = parameter_number(x, "max_delete", 0);
   p->deletion.is_dry_run = parameter_equals(x, "dry_run", "true");
+  p->deletion.spares_own_collection = true;
   p->writer.spans_entries = true;
   x->call->units += query_mark_ambiguities(&ensure_list_parameters(x)->selection.query, (struct slice){0});
   return p;
@@ -89,14 +93,16 @@ void prune_free(struct prune *p, struct replica *replica) {
   while (p->referenced.n > 0) store_record_unref(p->referenced.at[--p->referenced.n]);
   ARRAY_CLOSE(p->left);
   ARRAY_CLOSE(p->referenced);
+  seen_keys_close(&p->nulled);
+  seen_keys_close(&p->held);
   free(p);
 }
 
 size_t prune_memory_bytes(const struct prune *p) {
   if (p == NULL) return 0;
   const size_t scan_bytes = p->stage == PRUNE_SCANNING ? scan_memory_bytes(&p->scan) : 0;
-  return sizeof *p + scan_bytes + change_check_memory_bytes(p->check) + ARRAY_BYTES(p->left) +
-         ARRAY_BYTES(p->referenced) + writer_memory_bytes(&p->writer) +
+  return sizeof *p + scan_bytes + p->nulled.bytes + p->held.bytes + change_check_memory_bytes(p->check) +
+         ARRAY_BYTES(p->left) + ARRAY_BYTES(p->referenced) + writer_memory_bytes(&p->writer) +
          bulk_delete_memory_bytes(&p->deletion);
 }
 
@@ -180,9 +186,10 @@ static bool may_delete(const struct import *i, struct error *error) {
                      p->lacking_n);
   /* A rejected line may stand for any document. */
   if (i->failed > 0)
-    return error_set(error, PROBLEM_PRUNE_REFUSED,
-                     "Nothing was deleted, because lines were rejected. Correct them in the whole file, and "
-                     "import that again.");
+    return error_set(
+        error, PROBLEM_PRUNE_REFUSED,
+        "Nothing was deleted, because lines were rejected. Import the whole file again once they can "
+        "be stored.");
   return true;
 }
 
@@ -239,7 +246,56 @@ static enum api_action scan_step(struct exchange *x, struct import *i, size_t *b
   return API_WORKING;
 }
 
+/* ---- References within the collection ---- */
+
+void prune_note_foretold(const struct exchange *x, struct import *i, const struct write *write) {
+  struct prune *p = i->prune;
+  const struct reference_list references =
+      references_from(replica_newest_references(x->replica), write->collection);
+  struct bytes id = {0};
+  bool refers_to_own = false;
+  for (size_t n = 0; n < references.n; n++) {
+    const struct reference *reference = references.at[n];
+    if (!slice_equal(reference->to, write->collection)) continue;
+    refers_to_own = true;
+    const struct slice value = reference_find_value(reference, draft_document(&write->draft));
+    if (reference->on_delete != ON_DELETE_NULL && reference_id_of_value(value, &id) == REFERENCE_ID)
+      seen_keys_add(&p->held, digest_of_id(x, slice_of_bytes(&id)), write->line);
+  }
+  /* The stored version may refer to a parent that the line gives up. */
+  if (refers_to_own) bulk_delete_ignore(&p->deletion, x->api, write->collection, write->id);
+  bytes_close(&id);
+}
+
+static struct digest digest_of_version(const struct exchange *x, struct slice id, uint64_t revision) {
+  return (struct digest){digest_of_id(x, id).low + revision, 0};
+}
+
+static bool is_untouched_by_others(const struct exchange *x, const struct import *i,
+                                   const struct store_record *document) {
+  return !is_written_since_begin(x, i, document) ||
+         seen_keys_have(&i->prune->nulled,
+                        digest_of_version(x, store_record_id(document), document->revision));
+}
+
+/* The entry of this revision has been applied. A child that it has nulled may be due for deletion itself. */
+static void note_own_nulls(const struct exchange *x, struct import *i, uint64_t revision) {
+  const struct integrity *k = &i->prune->deletion.integrity;
+  for (size_t n = 0; n < k->actions.all.n; n++) {
+    const struct store_record *before = k->cascade.targets.at[k->actions.all.at[n].target].record;
+    if (slice_equal(store_record_collection(before), slice_of_bytes(&i->collection)) &&
+        is_untouched_by_others(x, i, before))
+      seen_keys_add(&i->prune->nulled, digest_of_version(x, store_record_id(before), revision), 1);
+  }
+}
+
 /* ---- Deleting ---- */
+
+/* Leaves the next document for the next round. p->problem says what holds it. */
+static void defer_next(struct prune *p) {
+  *ARRAY_PUSH(p->referenced) = store_record_ref(writer_next(&p->writer)->base);
+  writer_drop_next(&p->writer);
+}
 
 static enum api_action propose(struct exchange *x, struct import *i) {
   struct prune *p = i->prune;
@@ -269,8 +325,7 @@ static enum api_action delete_with_actions(struct exchange *x, struct import *i,
   if (verdict == INTEGRITY_WAITS) return job_await_next_entry(x, &i->job, INTEGRITY_POLL_MS);
   if (verdict == INTEGRITY_REFUSES && error.problem == PROBLEM_STILL_REFERENCED) {
     p->problem = error;
-    *ARRAY_PUSH(p->referenced) = store_record_ref(writer_next(&p->writer)->base);
-    writer_drop_next(&p->writer);
+    defer_next(p);
     return API_WORKING;
   }
   if (verdict != INTEGRITY_HOLDS) return end(x, i, &error);
@@ -306,6 +361,25 @@ static enum api_action continue_batch(struct exchange *x, struct import *i) {
   return API_WORKING;
 }
 
+/* Gives the next write the document's current version, or drops it. */
+static void load_next(struct exchange *x, struct import *i) {
+  struct prune *p = i->prune;
+  struct bulk_writer *w = &p->writer;
+  struct write *next = writer_next(w);
+  const struct store_record *current = store_get(replica_store(x->replica), next->collection, next->id);
+  if (current == NULL || !is_untouched_by_others(x, i, current)) {
+    writer_drop_next(w);
+  } else if (i->is_dry_run && seen_keys_have(&p->held, digest_of_id(x, next->id))) {
+    error_set(&p->problem, PROBLEM_STILL_REFERENCED,
+              "The document \"%.*s\" would not be deleted, because a line of the file refers to it.",
+              (int)next->id.n, next->id.at);
+    defer_next(p);
+  } else {
+    next->id = store_record_id(writer_load_base(w, x));
+    w->stage = STAGE_HAS_BASE;
+  }
+}
+
 static enum api_action delete_step(struct exchange *x, struct import *i, size_t *budget) {
   struct prune *p = i->prune;
   struct bulk_writer *w = &p->writer;
@@ -322,15 +396,8 @@ static enum api_action delete_step(struct exchange *x, struct import *i, size_t 
   if (status == WRITER_WAITS) return job_await_next_entry(x, &i->job, INTEGRITY_POLL_MS);
   if (status != WRITER_NEEDS_BASE) return end(x, i, &error);
 
-  /* The document stays if it was written since the scan. A cascade may also have deleted it. */
-  const struct write *next = writer_next(w);
-  const struct store_record *current = store_get(replica_store(x->replica), next->collection, next->id);
   budget_spend(budget, DOCUMENT_UNITS);
-  if (current == NULL || current->revision != next->base->revision ||
-      bulk_delete_has_counted(&p->deletion, x, next->collection, next->id))
-    writer_drop_next(w);
-  else
-    w->stage = STAGE_HAS_BASE;
+  load_next(x, i);
   return API_WORKING;
 }
 
@@ -359,6 +426,7 @@ enum api_action prune_take_result(struct exchange *x, struct import *i, struct r
       outcome_to_error(last->outcome, last->record, &error);
       return end(x, i, &error);
     }
+    note_own_nulls(x, i, stored->revision);
     writes_n = bulk_delete_finish_entry(&p->deletion, x);
   }
 

@@ -226,6 +226,8 @@ static void append_counts(const struct import *i, struct bytes *out) {
   field_u64(out, "replaced", i->replaced);
   if (i->key != NULL || i->file != NO_FILE) field_u64(out, "unchanged", i->unchanged);
   field_u64(out, "failed", i->failed);
+  if (i->first_revision != 0 && (i->file != NO_FILE || i->prune != NULL))
+    field_u64(out, "revision", i->first_revision);
 }
 
 void results_announce_stop(struct exchange *x, struct import *i, const struct error *cause) {
@@ -251,8 +253,6 @@ enum api_action results_end_response(struct exchange *x, struct import *i) {
   if (i->progress.earlier.lines_n > 0 && import_progress_knows_failures(&i->progress, i->failed))
     import_progress_append_failed_lines(&i->progress, &text);
   if (i->prune != NULL) prune_append_summary(i->prune, &text);
-  if (i->first_revision != 0 && (i->file != NO_FILE || i->prune != NULL))
-    field_u64(&text, "revision", i->first_revision);
   if (i->is_dry_run) field_bool(&text, "dry_run", true);
   if (import_file_reader(i) != NULL) import_csv_append_summary(import_file_reader(i), &text);
   bytes_append_string(&text, "}}\n");

@@ -62,10 +62,31 @@ static enum integrity_verdict propose(struct bulk_delete *d, struct bulk_writer 
   return verdict;
 }
 
+static enum integrity_verdict check_own_collection(struct bulk_delete *d, struct error *error) {
+  struct integrity *k = &d->integrity;
+  for (size_t i = 0; i < k->actions.all.n; i++) {
+    const struct target *target = &k->cascade.targets.at[k->actions.all.at[i].target];
+    const struct command *match = &d->matches.at[target->cause];
+    if (target->fate != TARGET_DELETED ||
+        !slice_equal(store_record_collection(target->record), match->collection))
+      continue;
+    const struct slice id = store_record_id(target->record);
+    error_set(
+        error, PROBLEM_STILL_REFERENCED,
+        "The document \"%.*s\" was not deleted, because its cascade would also delete \"%.*s\" of the same "
+        "collection. Delete or change that document first.",
+        (int)match->id.n, match->id.at, (int)id.n, id.at);
+    integrity_free_operations(k);
+    return INTEGRITY_REFUSES;
+  }
+  return INTEGRITY_HOLDS;
+}
+
 enum integrity_verdict bulk_delete_step(struct bulk_delete *d, struct bulk_writer *w, struct exchange *x,
                                         size_t *budget, struct error *error) {
   struct integrity *k = &d->integrity;
   enum integrity_verdict verdict = integrity_step(k, x, d->matches.at, d->matches.n, budget, error);
+  if (verdict == INTEGRITY_HOLDS && d->spares_own_collection) verdict = check_own_collection(d, error);
   if (verdict == INTEGRITY_HOLDS && !d->is_dry_run) verdict = propose(d, w, x, error);
   if (verdict == INTEGRITY_HOLDS || verdict == INTEGRITY_MORE) return verdict;
 
@@ -151,6 +172,11 @@ void bulk_delete_count_logged_actions(struct bulk_delete *d, struct slice action
               1);
 }
 
+void bulk_delete_ignore(struct bulk_delete *d, const struct api *api, struct slice collection,
+                        struct slice id) {
+  hash_table_add(&d->deleted, document_hash(api, collection, id), HASH_LAYOUT(struct ignored_document));
+}
+
 /* A collection that refers to none is reached by no cascade, so its documents need not be remembered. */
 static void pretend_deletes(struct bulk_delete *d, const struct api *api) {
   const struct integrity *k = &d->integrity;
@@ -158,8 +184,7 @@ static void pretend_deletes(struct bulk_delete *d, const struct api *api) {
     const struct command *operation = &k->operations[i];
     if (operation->type == COMMAND_DELETE &&
         references_from(k->cascade.references, operation->collection).n > 0)
-      hash_table_add(&d->deleted, document_hash(api, operation->collection, operation->id),
-                     HASH_LAYOUT(struct ignored_document));
+      bulk_delete_ignore(d, api, operation->collection, operation->id);
   }
 }
 

@@ -19,10 +19,11 @@ struct action_counts {
   ARRAY_OF(struct action_count) all;
 };
 
-/* The caller sets the first two fields, and zeroes the others. */
+/* The caller sets the first three fields, and zeroes the others. */
 struct bulk_delete {
   bool allows_parts; /* atomic=false */
   bool is_dry_run;
+  bool spares_own_collection; /* a cascade that would delete more of the matches' collection refuses */
 
   struct integrity integrity;
   /* the first writes of the batch, while their entry is under way; else empty */
@@ -52,7 +53,9 @@ void bulk_delete_count_logged_actions(struct bulk_delete *, struct slice actions
 /* Forgets an entry that has not taken effect. */
 void bulk_delete_abandon_entry(struct bulk_delete *, struct replica *);
 
-/* Returns true if the dry run has deleted this document already. */
+/* Makes the dry run's references ignore a stored document from now on. */
+void bulk_delete_ignore(struct bulk_delete *, const struct api *, struct slice collection, struct slice id);
+/* Returns true if the dry run has deleted this document already, or ignores it. */
 bool bulk_delete_has_counted(const struct bulk_delete *, const struct exchange *, struct slice collection,
                              struct slice id);
 /* Appends the fields "cascaded" and "nulled", as far as they apply. The second function adds "dry_run" and

@@ -175,11 +175,13 @@ struct long_attempt {
   uint64_t silence_max_ms;
   uint64_t alive_ms; /* when the attempt began, or its node last answered a probe */
   bool has_timed_out;
+  bool (*is_cancelled)(void); /* may be NULL */
 };
 
 static bool has_lost_node(void *context, uint64_t left_ms) {
   struct long_attempt *attempt = context;
   const struct client *client = attempt->probes.client;
+  if (attempt->is_cancelled != NULL && attempt->is_cancelled()) return true;
   if (probe(&attempt->probes, client->current) != 0) {
     attempt->alive_ms = clock_now_ms();
     return false;
@@ -199,9 +201,11 @@ static bool send_long(struct client *client, struct http_client_call call, struc
   return attempt->has_timed_out && client_fail(client, "%s has stopped responding", client->current);
 }
 
-bool retry_send_long(struct client *client, struct http_client_call call, uint64_t silence_max_ms) {
+bool retry_send_long(struct client *client, struct http_client_call call, uint64_t silence_max_ms,
+                     bool (*is_cancelled)(void)) {
   struct long_attempt attempt = {.probes = {.client = client, .timeout_ms = clock_stretch_ms(PROBE_MS)},
-                                 .silence_max_ms = silence_max_ms};
+                                 .silence_max_ms = silence_max_ms,
+                                 .is_cancelled = is_cancelled};
   return send_long(client, call, &attempt);
 }
 

@@ -47,8 +47,10 @@ enum outcome retry_long_request(struct client *, struct http_client_call call, u
                                 bool *was_interrupted);
 
 /* Makes one attempt of such a request, for a caller that chooses the nodes itself. It ends once its node has
- * answered no probe for `silence_max_ms`, or at once if another node does. */
-bool retry_send_long(struct client *, struct http_client_call call, uint64_t silence_max_ms);
+ * answered no probe for `silence_max_ms`, or at once if another node does. It also ends soon after
+ * `is_cancelled` returns true, unless that is NULL. */
+bool retry_send_long(struct client *, struct http_client_call call, uint64_t silence_max_ms,
+                     bool (*is_cancelled)(void));
 
 /* The state of a series of attempts, for callers whose request changes between them. */
 struct retry {

@@ -204,7 +204,9 @@ static bool make_attempt(struct upload *u, const char *path, const char *key) {
                                             .write = take_response};
   const struct http_client_call call = {
       .method = "POST", .url = path, .headers = bytes_text(&headers), .stream = &stream};
-  const bool is_answered = retry_send_long(client, call, IMPORT_STEP_TIMEOUT_MS);
+  /* After Ctrl+C, only the end of the connection stops the deletes of a prune. */
+  const bool is_answered =
+      retry_send_long(client, call, IMPORT_STEP_TIMEOUT_MS, u->target->prunes ? import_is_interrupted : NULL);
   bytes_close(&headers);
   if (u->has_summary) {
     client->error[0] = '\0';

@@ -7,6 +7,7 @@ import json
 import os
 import random
 import re
+import signal
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -173,12 +174,45 @@ def test_references_act_as_in_a_bulk_delete(table: Keyed) -> None:
     assert (table.documents(), reviews.documents()) == before
 
 
-def test_a_dropped_branch_goes_in_any_order(table: Keyed) -> None:
-    products(table, 0).run("reference", table.name, "part_of", "--to", table.name, status=0)
-    ids = random.Random(1).sample(range(1, 601), 600)
+@pytest.mark.parametrize("action", ["refuse", "cascade", "null"])
+def test_a_dropped_branch_goes_in_any_order(table: Keyed, action: str) -> None:
+    """Method: the documents form a chain, whose end the file drops. One row moves from there to the root."""
+    products(table, 0).run("reference", table.name, "part_of", "--to", table.name, f"--on-delete={action}", status=0)
+    ids = random.Random(1).sample(range(1, 401), 400)
     table.load(as_json([{"id": id, "sku": f"p{n}", "part_of": ids[n - 1] if n else None} for n, id in enumerate(ids)]))
-    assert "300 deleted" in table.upsert(feed(range(300)), "sku", "--prune", status=0).stdout
-    assert len(skus(table)) == 300
+    text = as_json([*({"sku": f"p{n}"} for n in range(200)), {"sku": "p399", "part_of": ids[0]}])
+    for words in (["--dry-run"], []):
+        assert "199 deleted" in table.upsert(text, "sku", "--prune", *words, status=0).stdout
+    assert len(skus(table)) == 201
+
+
+@pytest.mark.parametrize("row", [{"sku": "p2"}, {"sku": "p2", "price": 2}, {"sku": "p3", "part_of": 1}])
+def test_no_cascade_takes_a_row_of_the_file(table: Keyed, row: Any) -> None:
+    products(table).run("reference", table.name, "part_of", "--to", table.name, "--on-delete=cascade", status=0)
+    if "part_of" not in row:
+        table.send("PATCH", "/2", part_of=1)
+        table.send("PATCH", "/3", part_of=2)
+    rows = {f"p{n}": {"sku": f"p{n}"} for n in range(2, 9)} | {row["sku"]: row}
+    deleted = 2 if "part_of" in row else 1
+    for words in (["--dry-run"], []):
+        done = table.upsert(as_json(list(rows.values())), "sku", "--prune", *words, status=1)
+        assert f"0 refused, {deleted} deleted" in done.stdout and "cascades" not in done.stdout, done
+    assert set(skus(table)) >= {"p0", *rows} and len(skus(table)) == 10 - deleted
+
+
+def test_ctrl_c_deletes_nothing_and_says_how_to_go_on(table: Keyed) -> None:
+    note = "x" * 2000  # so that the file does not fit into the buffers of a connection
+    (products(table).folder / "rows").write_text(as_json([{"sku": f"p{n}", "shop": note} for n in range(1, 10_000)]))
+
+    def interrupt() -> None:
+        command.send_signal(signal.SIGINT)
+
+    with relay(table.node, b"&existing=merge&prune", interrupt) as address:
+        command = process.begin(table.folder, "import", "rows", "--collection", table.name, "--by=sku", "--prune",
+                                "--existing=merge", "--node", address)
+        _, errors = command.communicate(timeout=DEADLINE_S)
+    assert command.returncode == -signal.SIGINT and "resumes it" in errors and "--prune" in errors.splitlines()[-1]
+    assert "p0" in skus(table)
 
 
 def test_a_token_that_reads_gets_only_the_count(table: Keyed) -> None:

@@ -150,17 +150,19 @@ static bool try_prune(struct import *import) {
   }
   if (!import->is_interactive) return true;
 
+  /* The user agrees to no more deletes than the question names. */
+  const uint64_t deletes_n = count_of(import, "failed") > 0 ? 0 : count_of(import, "deleted");
   struct bytes question = {0};
+  import_report_prune_problem(import);
   bytes_append_string(&question, "Store them, and delete what the file lacks (");
   import_describe_deletes(import, &question);
   bytes_append_string(&question, ")?");
-  const bool is_confirmed = count_of(import, "lacking") == 0 || count_of(import, "failed") > 0
+  const bool is_confirmed = deletes_n == 0
                                 ? confirm("Store them? Nothing will be deleted.", QUESTION_DEFAULT_YES)
                                 : confirm(bytes_text(&question), QUESTION_DEFAULT_NO);
   bytes_close(&question);
-  /* The user has agreed to no more than this. */
   snprintf(import->confirmed_deletes, sizeof import->confirmed_deletes, "%" PRIu64,
-           count_of(import, "failed") > 0 ? 0 : count_of(import, "lacking"));
+           deletes_n == 0 ? 0 : count_of(import, "lacking"));
   import->options.max_delete = import->confirmed_deletes;
   return is_confirmed;
 }
@@ -176,8 +178,7 @@ static int store_file(struct import *import) {
   }
   if (options->prune && !options->dry_run && !try_prune(import)) return 1;
 
-  /* A prune must stop at once, which the end of the process achieves. The same command resumes it. */
-  if (!options->prune) import_catch_signals();
+  import_catch_signals();
   const bool is_whole = send_file(import, options->dry_run);
   /* An unfinished import reports no refusals, since resuming it will refuse those documents again. */
   if (is_whole) import_collect_refused(import);
@@ -190,17 +191,21 @@ static int store_file(struct import *import) {
     import_print_warnings(import);
   const bool has_prune_problem = import_report_prune_problem(import);
 
-  /* The last line is the command that the user most likely needs: that for the refused documents, if any. */
+  /* The last line is the command that the user most likely needs: that for the rest of the file, if any. */
   const uint64_t revision = count_of(import, "revision"), refused_n = count_of(import, "failed");
-  const bool offers_undo = is_whole && revision != 0 && options->client.output == CLIENT_TEXT;
-  if (offers_undo && refused_n > 0) undo_offer_print_write(&import->client, revision);
+  const bool offers_undo = revision != 0 && options->client.output == CLIENT_TEXT;
+  const bool is_all_stored = is_whole && refused_n == 0;
+  if (offers_undo && !is_all_stored) undo_offer_print_write(&import->client, revision);
   if (is_whole) import_report_refused(import);
-  if (import->result.summary.n > 0) import_print_summary(import);
+  if (import->result.summary.n > 0)
+    import_print_summary(import);
+  else if (!options->dry_run && import_is_interrupted())
+    fputs(SEE_HISTORY_ADVICE, stderr);
   if (!is_whole && !options->dry_run) import_print_resume_command(import);
-  if (offers_undo && refused_n == 0) undo_offer_print_write(&import->client, revision);
+  if (offers_undo && is_all_stored) undo_offer_print_write(&import->client, revision);
   const bool is_written = client_flush_stdout(&import->client);
   if (!is_written) client_print_error(&import->client);
-  return is_written && is_whole && refused_n == 0 && !has_prune_problem ? 0 : 1;
+  return is_written && is_all_stored && !has_prune_problem ? 0 : 1;
 }
 
 /* ---- The command ---- */
