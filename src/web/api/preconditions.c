@@ -132,9 +132,7 @@ void preconditions_allow_delete_404(const struct exchange *x, struct command *co
   }
 }
 
-bool preconditions_set_from_headers(struct exchange *x, struct command *command) {
-  const struct store_record *current = store_get(replica_store(x->replica), command->collection, command->id);
-  const uint64_t revision = current ? current->revision : 0;
+static bool read_write_condition(struct exchange *x, uint64_t revision, struct command *command) {
   struct etag_list match, none_match;
   if (!parse_etags(x, HTTP_IF_MATCH, revision, &match) ||
       !parse_etags(x, HTTP_IF_NONE_MATCH, revision, &none_match))
@@ -144,8 +142,36 @@ bool preconditions_set_from_headers(struct exchange *x, struct command *command)
                           "On a write, If-None-Match can only be *. To replace a document only if it is "
                           "unchanged, send If-Match with its ETag.");
   set_command_condition(command, revision, &match, &none_match);
+  return true;
+}
+
+bool preconditions_set_from_headers(struct exchange *x, struct command *command) {
+  const struct store_record *current = store_get(replica_store(x->replica), command->collection, command->id);
+  if (!read_write_condition(x, current ? current->revision : 0, command)) return false;
   preconditions_allow_delete_404(x, command);
   return true;
+}
+
+bool declaration_condition_read(struct exchange *x, uint64_t revision,
+                                struct declaration_condition *condition) {
+  struct command command = {0};
+  if (!read_write_condition(x, revision, &command)) return false;
+  *condition = (struct declaration_condition){command.condition, command.revision};
+  return true;
+}
+
+bool declaration_condition_require(struct exchange *x, struct declaration_condition condition,
+                                   uint64_t revision, bool is_pending, const char *noun) {
+  if (condition.kind == COMMAND_ALWAYS) return true;
+  /* The pending change may still be lost, so it decides nothing yet. */
+  if (is_pending)
+    return reject_request(x, PROBLEM_WRITE_CONFLICT, "Another request is changing the %s; try again.", noun);
+  const bool holds = revision == 0 ? condition.kind == COMMAND_IF_ABSENT
+                                   : condition.kind == COMMAND_IF_PRESENT || condition.revision == revision;
+  return holds || reject_request(x, PROBLEM_PRECONDITION_FAILED,
+                                 "Somebody else has changed the %s, so it was left as it is. Read it again, "
+                                 "and repeat your change.",
+                                 noun);
 }
 
 /* Parses "*" or a single ETag, whose quotes are optional here. Returns false if it is malformed. */

@@ -25,6 +25,20 @@ const char *preconditions_set_from_fields(struct slice if_match, struct slice if
  * checks the condition first. This replaces the condition by an equivalent one that lets the store report
  * the missing document. Other commands are unchanged. preconditions_set_from_headers() already calls this. */
 void preconditions_allow_delete_404(const struct exchange *, struct command *);
+
+/* The condition of a request that changes a schema or a search. The leader evaluates it in the step that
+ * proposes the change. An all-zero struct always holds. */
+struct declaration_condition {
+  enum command_condition kind;
+  uint64_t revision;
+};
+/* `revision` is that of the stored declaration, or 0. Returns false after an error response. */
+bool declaration_condition_read(struct exchange *, uint64_t revision, struct declaration_condition *);
+/* Returns false after an error response if the condition does not hold. `is_pending` says that a change of
+ * the declaration is not applied yet. `noun` names the declaration in the response. */
+bool declaration_condition_require(struct exchange *, struct declaration_condition, uint64_t revision,
+                                   bool is_pending, const char *noun);
+
 /* Rejects the request with `detail` if it has If-Match or If-None-Match. Use this where there is no ETag. */
 bool preconditions_require_none(struct exchange *, const char *detail);
 /* Appends a list of ETags without the changes that proxies make to them, such as W/ or a -gzip suffix. */
