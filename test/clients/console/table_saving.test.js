@@ -13,8 +13,8 @@ const cluster = withCluster(['--nodes=1']);
 const TEXT = { type: 'string' };
 const NULL = { type: 'null' };
 
-async function send(method, path, body) {
-  const answer = await ask(cluster.leader, method, path, { body });
+async function send(method, path, body, condition) {
+  const answer = await ask(cluster.leader, method, path, { body, headers: condition });
   const { status, code, text, headers } = answer;
   if (status >= 300) throw Object.assign(new Error(answer.json().detail), { status, code, body: answer.json() });
   return { text, headers: new Headers(headers) };
@@ -40,11 +40,11 @@ async function declare(name, schema, documents = [], declarations = []) {
 class Panel {
   constructor(draft) {
     Object.assign(this, { draft, requests: 0, writes: 0, onWrite: (request) => request() });
-    this.saving = new TableSaving((method, path, json) => {
+    this.saving = new TableSaving((method, path, json, condition) => {
       this.requests++;
       if (method === 'GET' || path.includes('dry_run')) return send(method, path, json);
       this.writes++;
-      return this.onWrite(() => send(method, path, json), `${method} ${path} ${json}`);
+      return this.onWrite(() => send(method, path, json, condition), `${method} ${path} ${json}`);
     }, draft);
   }
 

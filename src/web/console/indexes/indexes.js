@@ -79,7 +79,7 @@ async function searchEntry(collection, search) {
     {},
     make('div', {}, make('code', {}, fields.join(', ')), make('small', {}, kind), warning),
     make('ul', { class: 'states' }, ...(states.length > 0 ? states : [stateItem('', search, true)])),
-    may('write', collection) && removeButton('Remove the ranked search', () => openSearchRemoval(collection)),
+    may('write', collection) && removeButton('Remove the ranked search', () => openSearchRemoval(collection, search)),
   );
 }
 

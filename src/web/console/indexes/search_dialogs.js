@@ -6,12 +6,19 @@ import { make } from '../shared/dom.js';
 import { suggestFields } from './field_suggestions.js';
 import { here } from '../shared/nodes.js';
 import { tell } from '../shared/notices.js';
-import { ask, hasCode } from '../shared/request.js';
+import { hasCode, write } from '../shared/request.js';
 import { searchPath } from '../shared/search.js';
+import { unchanged } from '../shared/stored.js';
 import { Undo } from '../shared/undo_line.js';
 
 const FIELDS_MAX = 16;
 const WEIGHT_MAX = 100;
+
+/** @param {unknown} error of a write on condition that the search is as the dialog has found it */
+function explainChange(error) {
+  if (!hasCode(error, 'precondition_failed')) throw error;
+  throw new Error('Somebody else has changed the search, so nothing was written. Close this dialog to see it.');
+}
 
 /** The inputs for the fields and their weights. The next row appears when the last one is filled.
  * @param {string} collection @param {[string, number][]} given */
@@ -69,8 +76,7 @@ export function openSearchDeclaration(collection, search) {
       const repeated = fields.value().find(([name], n, all) => all.findIndex(([other]) => other === name) < n);
       if (repeated) throw new Error(`The field ${repeated[0]} is named twice. Empty one of the two.`);
       const undo = new Undo(collection);
-      const request = { method: 'PUT', body: json(), headers: { 'Content-Type': 'application/json' } };
-      await ask(path, { ...request, change: undo.change });
+      await write('PUT', path, { json: json(), headers: unchanged(search), change: undo.change }).catch(explainChange);
       dialog.close();
       if (search) undo.tell('Changed the ranked search.');
       else tell('Made the ranked search.');
@@ -78,16 +84,16 @@ export function openSearchDeclaration(collection, search) {
   }).open(fields.element, make('label', {}, 'Language', language), search && make('small', {}, effect));
 }
 
-/** @param {string} collection */
-export function openSearchRemoval(collection) {
+/** @param {string} collection @param {Search} search */
+export function openSearchRemoval(collection, search) {
   const path = searchPath(collection);
   new ActionDialog('Remove the ranked search', 'Remove search', {
     isDanger: true,
     line: () => curl(here().url + path, { method: 'DELETE' }),
     act: async (dialog) => {
       const undo = new Undo(collection);
-      await ask(path, { method: 'DELETE', change: undo.change }).catch((error) => {
-        if (!hasCode(error, 'search_not_found')) throw error; // the response to an earlier try may have been lost
+      await write('DELETE', path, { headers: unchanged(search), change: undo.change }).catch((error) => {
+        if (!hasCode(error, 'search_not_found')) explainChange(error); // an earlier try's response may have been lost
       });
       dialog.close();
       undo.tell('Removed the ranked search.');

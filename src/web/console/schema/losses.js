@@ -9,6 +9,13 @@ import { fieldsOf } from './schema_fields.js';
 /** @typedef {import('./table_draft.js').TableDraft} TableDraft */
 /** With a `verb`, stored values are lost. @typedef {{title: string, text: string, verb?: string}} Consequence */
 
+/** What a reference does to a document whose parent is deleted. @type {Record<string, string>} */
+const ON_DELETE = {
+  refuse: 'is refused while documents of TABLE refer to it',
+  cascade: 'also deletes the documents of TABLE that refer to it',
+  null: 'sets this field to null in the documents of TABLE that refer to it',
+};
+
 /** Returns how many digits of a second the times at a path keep, or undefined if it has no times.
  * @param {Value} root @param {string[]} path in a document, with * for the elements of an array */
 function digitsAt(root, path) {
@@ -45,15 +52,27 @@ export function convertedTimes(before, after, filling, oldNameOf = (name) => nam
   });
 }
 
+/** @param {TableDraft} draft @param {Row} row @param {FieldInput} stored @returns {Generator<Consequence>} */
+function* changedReferenceOf(draft, row, stored) {
+  const { input } = row;
+  if (stored.to && stored.to !== row.parent) {
+    const text = `Its values need no longer be ids of ${stored.to}, and a delete there ignores this field.`;
+    yield { title: `End the reference from ${stored.name} to ${stored.to}`, text };
+  }
+  // A field's first reference takes nothing away if it only refuses.
+  if (row.parent && row.hasChanged('to', 'onDelete') && (stored.to || input.onDelete !== 'refuse')) {
+    const effect = ON_DELETE[input.onDelete].replace('TABLE', draft.name);
+    const text = `From now on, deleting a document of ${row.parent} ${effect}.`;
+    yield { title: `Change what a delete in ${row.parent} does`, text };
+  }
+}
+
 /** Returns the rules that a stored field loses, although it stays.
  * @param {TableDraft} draft @param {Row} row @returns {Generator<Consequence>} */
 function* lostRulesOf(draft, row) {
   const { stored, input, settings } = row;
   if (!stored) return;
-  if (stored.to && stored.to !== row.parent) {
-    const text = `Its values need no longer be ids of ${stored.to}, and a delete there ignores this field.`;
-    yield { title: `End the reference from ${stored.name} to ${stored.to}`, text };
-  }
+  yield* changedReferenceOf(draft, row, stored);
   if (stored.isUnique && !input.isUnique)
     yield { title: `Allow duplicates in ${stored.name}`, text: 'Its index stays, but is no longer unique.' };
   if (!row.hasChanged('type')) return;

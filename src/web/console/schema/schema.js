@@ -16,6 +16,7 @@ import { tell } from '../shared/notices.js';
 import { askText, hasCode, leaderLink, mayHaveHappened, messageOf, Problem, rest, write } from '../shared/request.js';
 import { may, onRights } from '../shared/rights.js';
 import { TheirVersion } from '../shared/their_version.js';
+import { unchanged } from '../shared/stored.js';
 import { Undo } from '../shared/undo_line.js';
 import { written } from '../shared/written.js';
 import { FieldDialog } from './field_dialog.js';
@@ -197,8 +198,7 @@ export class SchemaTab {
     }
   }
 
-  /** Shows the stored schema if somebody else has changed it. A node takes no condition for a schema, so this comes
-   * right before each write.
+  /** Shows the stored schema if somebody else has changed it. Otherwise the next write has its ETag as condition.
    * @param {{text: string, kind?: string}} wanted what the write would leave, as an earlier try may have done */
   async isOutdated(wanted) {
     const now = (this.declared = await declaredOf(this.collection));
@@ -212,6 +212,12 @@ export class SchemaTab {
     this.look();
     this.theirs.show(`Theirs: ${HEADINGS[now.kind ?? 'none'][0].toLowerCase()}`, shown(now.text));
     return true;
+  }
+
+  /** The headers that require the schema to be as it was last read. */
+  get condition() {
+    const etag = this.declared?.etag;
+    return unchanged(etag ? { etag } : undefined);
   }
 
   // ---- The draft ----
@@ -541,7 +547,7 @@ export class SchemaTab {
     const doing = fills ? 'Filling the documents… Keep this page open until that ends.' : 'Declaring the schema…';
     this.offer(this.step, make('p', {}, doing));
     try {
-      const { filled } = await (await write('PUT', path, { json, change })).json();
+      const { filled } = await (await write('PUT', path, { json, headers: this.condition, change })).json();
       // Only the node's own count shows that a filling has ended.
       if (fills && typeof filled !== 'number') throw new Error('The response does not confirm the filling.');
     } catch (error) {
@@ -561,7 +567,7 @@ export class SchemaTab {
       act: async (dialog) => {
         if (await this.isOutdated({ text: '' })) return dialog.close();
         const undo = new Undo(this.collection);
-        await write('DELETE', this.path, { change: undo.change }).catch((error) => {
+        await write('DELETE', this.path, { headers: this.condition, change: undo.change }).catch((error) => {
           if (!hasCode(error, 'schema_not_found')) throw error; // the response to an earlier try may have been lost
         });
         dialog.close();

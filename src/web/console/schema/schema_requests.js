@@ -11,7 +11,7 @@ const TURN_MS = 50; // of reading documents, after which the page may draw and t
 
 /** @typedef {'table' | 'strict' | 'plain'} SchemaKind */
 /** `text` is '' and `kind` is undefined without a schema. `filling` has the paths of an unfinished table.
- * @typedef {{text: string, kind?: SchemaKind, filling?: string[]}} Declared */
+ * @typedef {{text: string, kind?: SchemaKind, filling?: string[], etag?: string}} Declared */
 
 /** @param {string} collection */
 export const schemaPath = (collection) => `${pathOf(collection)}/schema/current`;
@@ -40,10 +40,11 @@ async function listSchemas(request) {
 export async function declaredOf(collection, request) {
   const found = await askSchema(collection, request);
   if (!found) return { text: '' };
-  if (found.headers.get('Coracle-Table') === 'finished') return { text: found.text, kind: 'table' };
+  const stored = { text: found.text, etag: found.headers.get('ETag') ?? '' };
+  if (found.headers.get('Coracle-Table') === 'finished') return { ...stored, kind: 'table' };
   const row = (await listSchemas(request)).find((one) => one.collection === collection);
-  if (row?.table) return { text: found.text, kind: 'table', filling: row.filling };
-  return { text: found.text, kind: row?.strict ? 'strict' : 'plain' };
+  if (row?.table) return { ...stored, kind: 'table', filling: row.filling };
+  return { ...stored, kind: row?.strict ? 'strict' : 'plain' };
 }
 
 /** Returns the first documents. @param {string} collection @param {Asking} request */

@@ -32,8 +32,8 @@ const UNDO = 'Afterwards you get the command that undoes this. It works as long 
 const HEADINGS = ['', 'Field', 'Type', 'Default', 'Required', 'Unique'];
 
 /** @param {WholeChange} [change] of which its writes are a part @returns {import('./table_saving.js').Send} */
-const senderOf = (change) => (method, path, body) =>
-  askText(path, { method, body, change, headers: body ? { 'Content-Type': 'application/json' } : {} });
+const senderOf = (change) => (method, path, body, headers) =>
+  askText(path, { method, body, change, headers: { ...headers, ...(body && { 'Content-Type': 'application/json' }) } });
 const send = senderOf();
 
 /** @param {string} table @param {import('./table_saving.js').Consequence[]} consequences

@@ -104,12 +104,13 @@ function* indexRemovals(draft) {
 
 /** @param {TableDraft} draft @returns {TableStep[]} */
 function searchSteps(draft) {
-  const { fields = {}, language } = draft.stored.search ?? {};
+  const { fields = {}, language, etag } = draft.stored.search ?? {};
   const lost = Object.keys(fields).filter((path) => removedAt(draft, path));
   if (lost.length === 0) return [];
   const kept = Object.entries(fields).filter(([path]) => !lost.includes(path));
   const loss = `the ranked search in ${lost.join(' and ')}`;
-  const step = { path: '/search/current', row: removedAt(draft, lost[0]), loss, subject: `the removal of ${loss}` };
+  const row = removedAt(draft, lost[0]);
+  const step = { path: '/search/current', etag, row, loss, subject: `the removal of ${loss}` };
   if (kept.length === 0) return [{ ...step, kind: 'search', method: 'DELETE' }];
   const json = JSON.stringify({ fields: Object.fromEntries(kept), language });
   return [{ ...step, kind: 'search', method: 'PUT', json }];

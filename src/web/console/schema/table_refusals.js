@@ -5,6 +5,9 @@ import { counted, written } from '../shared/written.js';
 
 /** @typedef {import('./table_draft.js').TableDraft} TableDraft */
 
+export const CHANGED =
+  'The stored table has changed meanwhile. The panel now shows it with your changes. Check it, and save again.';
+
 export class Refused extends Error {
   /** @param {TableRefusal[]} refusals */
   constructor(...refusals) {
@@ -53,6 +56,7 @@ export function refusalsOf(draft, step, cause) {
   if (cause instanceof Refused) return cause.refusals;
   const { code, body, message } = cause;
   const place = step.row;
+  if (code === 'precondition_failed') return [{ text: CHANGED }];
   if (code === 'documents_violate_schema') return violationsIn(draft, body);
   if (code === 'not_unique' && step.kind === 'unique') return [duplicatesAt(step, body.documents)];
   if (code === 'documents_violate_reference') {

@@ -2,26 +2,25 @@
 // something would be lost. After each request the draft is rebased on what is stored: a failure loses no input, and
 // the next save does the rest.
 //
-// Declarations have no conditional write. So a save reads them again right before its first request, and the schema
-// before each later one. It stops if somebody else has changed them.
+// A save stops if somebody else has changed the declarations. It reads them again right before its first request, and
+// the schema and the search are written with If-Match.
 
 import { compact, pointerTo, read } from '../shared/json.js';
 import { counted } from '../shared/written.js';
 import { convertedTimes, lostRules } from './losses.js';
 import { idsOf, NO_TABLE, TableDraft } from './table_draft.js';
 import { finishingStep, mustFinishFirst, planOf, referencePath } from './table_plan.js';
-import { duplicatesAt, refusalsOf, Refused, violationsIn } from './table_refusals.js';
+import { CHANGED, duplicatesAt, refusalsOf, Refused, violationsIn } from './table_refusals.js';
 
 /** It throws an error with the problem's `status`, `code` and `body`.
- * @typedef {(method: string, path: string, json?: string) => Promise<{text: string, headers: Headers}>} Send */
+ * @typedef {(method: string, path: string, json?: string, headers?: Record<string, string>) =>
+ *   Promise<{text: string, headers: Headers}>} Send */
 /** @typedef {import('./table_draft.js').Row} Row */
 /** @typedef {import('./losses.js').Consequence} Consequence */
 /** @typedef {{removed_values?: Record<string, number>, moved_values?: Record<string, number>, incomplete?: number,
- *   filling?: string[], extended?: true, warnings?: string[]}} TableReport */
+ *   checked?: number, filling?: string[], extended?: true, warnings?: string[]}} TableReport */
 
 const EXAMPLES_MAX = 10;
-const CHANGED =
-  'The stored table has changed meanwhile. The panel now shows it with your changes. Check it, and save again.';
 
 /** @param {string} name */
 const collectionPath = (name) => `/v1/collections/${encodeURIComponent(name)}`;
@@ -48,18 +47,20 @@ export async function readTable(send, name) {
     getSchema(send, name),
     getJson(send, '/v1/indexes'),
     getJson(send, '/v1/references'),
-    getJson(send, `${collectionPath(name)}/search/current`).catch(ignoring('search_not_found')),
+    send('GET', `${collectionPath(name)}/search/current`).catch(ignoring('search_not_found')),
   ]);
   const isOwn = (/** @type {{collection: string}} */ { collection }) => collection === name;
+  const ranked = JSON.parse(search?.text ?? '{}');
   return {
     text: schema ? compact(read(schema.text)) : '',
+    etag: schema?.headers.get('ETag') ?? undefined,
     isTable: schema?.headers.has('Coracle-Table') ?? false,
     isExtended: schema?.headers.has('Coracle-Extended') ?? false,
     isUnfinished: schema?.headers.get('Coracle-Table') === 'unfinished',
     indexes: /** @type {Index[]} */ (indexes).filter(isOwn)
       .map(({ member, fields, unique, collation }) => ({ member, fields, unique, collation })),
     references: references.filter(isOwn),
-    search: search && { fields: search.fields, language: search.language },
+    search: search && { fields: ranked.fields, language: ranked.language, etag: search.headers.get('ETag') ?? '' },
   };
 }
 
@@ -127,7 +128,7 @@ export class TableSaving {
   /** Returns false if the user has declined.
    * @param {(consequences: Consequence[]) => Promise<boolean>} confirm is called after the checks, also without any
    * @param {(step: TableStep) => void} onStep
-   * @throws {Refused} or the error of a read */
+   * @returns {Promise<boolean>} @throws {Refused} or the error of a read */
   async save(confirm, onStep) {
     const { draft } = this;
     if (draft.isNew && !/^(?!\.\.?$)[\w.-]{1,128}$/.test(draft.name))
@@ -144,10 +145,29 @@ export class TableSaving {
 
     const plan = planOf(draft);
     await this.check(plan);
-    if (!(await confirm([...consequencesOf(draft, plan, this.report)]))) return false;
+    if (!(await confirm([...consequencesOf(draft, plan, this.report), ...(await this.filledDefaults())]))) return false;
     await this.checkUnchanged();
-    await this.run(plan, onStep);
-    return true;
+    if (await this.runIfStillEmpty(plan, onStep)) return true;
+    return this.save(confirm, onStep);
+  }
+
+  /** Returns the optional fields whose default would be written into stored documents.
+   * @returns {Promise<Consequence[]>} */
+  async filledDefaults() {
+    const { filling = [], checked = 0 } = this.report;
+    const rows = this.draft.fields.filter((row) =>
+      !row.input.isRequired && row.input.default && row.hasChanged('default') &&
+      !['created', 'updated'].includes(row.timestamp) &&
+      filling.includes(pointerTo([row.interimName || row.input.name])));
+    const consequences = [];
+    for (const { stored, input } of rows) {
+      const path = `${this.path}?${encodeURIComponent(stored?.name ?? '')}:exists=false&fields=id&limit=1`;
+      const lacking = stored && (await this.send('GET', path).catch(ignoring('field_being_filled', 'invalid_field')));
+      const count = lacking ? Number(lacking.headers.get('X-Total-Count')) : checked;
+      const text = `This writes it into ${counted(count, 'stored document')} without a value, as well as into new ones.`;
+      if (count > 0) consequences.push({ title: `Give ${input.name} a default`, text });
+    }
+    return consequences;
   }
 
   // ---- Checks that change nothing ----
@@ -254,6 +274,28 @@ export class TableSaving {
 
   // ---- Storing ----
 
+  /** Runs the plan. Returns false if a removed field has got a value since the user was told that it has none.
+   * @param {TableStep[]} plan @param {(step: TableStep) => void} onStep */
+  async runIfStillEmpty(plan, onStep) {
+    const hasValues = (/** @type {Row} */ { stored }) =>
+      Object.hasOwn(this.report.removed_values ?? {}, stored?.name ?? '');
+    const empty = this.draft.rows.filter((row) => row.isRemoved && !hasValues(row));
+    const step = plan.find(({ kind }) => kind === 'schema');
+    if (step && empty.length > 0) {
+      await this.checkSchema(step);
+      if (empty.some(hasValues)) return false;
+      // If nothing is to be filled, the node itself can refuse a value that comes even later.
+      if (!this.report.incomplete) step.path = step.path.replace('existing=fill', 'existing=check');
+    }
+    try {
+      await this.run(plan, onStep);
+      return true;
+    } catch (/** @type {any} */ error) {
+      if (error.refusals?.[0].cause?.code === 'documents_need_filling') return false;
+      throw error;
+    }
+  }
+
   /** @param {TableStep[]} plan @param {(step: TableStep) => void} onStep */
   async run(plan, onStep) {
     const { draft } = this;
@@ -282,13 +324,17 @@ export class TableSaving {
   /** @param {TableStep} step @returns {Promise<void>} */
   async store(step) {
     const { kind, method, path, json } = step;
-    const request = () => this.send(method, this.path + path, json);
+    const etag = kind === 'schema' ? this.draft.stored.etag : step.etag;
+    /** @type {Record<string, string>} */
+    const condition = etag ? { 'If-Match': etag } : kind === 'schema' ? { 'If-None-Match': '*' } : {};
+    const request = () => this.send(method, this.path + path, json, condition);
     if (method === 'DELETE') {
       await request().catch(ignoring(`${kind}_not_found`)); // the response to an earlier try may have been lost
     } else if (kind === 'schema') {
       const report = JSON.parse((await request()).text);
       // Only the node's own count shows that a filling has ended.
-      if (typeof report.filled !== 'number') throw new Error('The response does not confirm the filling.');
+      const count = path.endsWith('existing=fill') ? report.filled : report.checked;
+      if (typeof count !== 'number') throw new Error('The response does not confirm the filling.');
       this.report = report;
     } else {
       await request().catch((error) => {

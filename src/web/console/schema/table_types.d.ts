@@ -5,12 +5,14 @@ type StoredReference = import('../shared/declarations.js').Reference;
 /** All declarations of one collection. `text` is its schema on one line, or ''. */
 interface StoredTable {
   text: string;
+  /** Of the schema. */
+  etag?: string;
   isTable: boolean;
   isExtended: boolean;
   isUnfinished: boolean;
   indexes: Pick<Index, 'member' | 'fields' | 'unique' | 'collation'>[];
   references: StoredReference[];
-  search?: Pick<Search, 'fields' | 'language'>;
+  search?: Pick<Search, 'fields' | 'language' | 'etag'>;
 }
 
 /** The inputs of one row, as the user sees them. */
@@ -45,6 +47,8 @@ interface TableStep {
   /** Behind the collection's path. */
   path: string;
   json?: string;
+  /** Of the search that it changes. */
+  etag?: string;
   /** What it stores, such as "the reference on owner". Steps that only serve another one have no subject. */
   subject?: string;
   row?: import('./table_draft.js').Row;

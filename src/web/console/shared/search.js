@@ -23,7 +23,8 @@ export const searchPath = (collection) => `${pathOf(collection)}/search/current`
  * @param {string} collection @param {Asking} request @returns {Promise<Search | undefined>} */
 export async function searchOf(collection, request) {
   try {
-    return JSON.parse((await askText(searchPath(collection), request)).text);
+    const { text, headers } = await askText(searchPath(collection), request);
+    return { ...JSON.parse(text), etag: headers.get('ETag') };
   } catch (error) {
     // A proxy may answer like this too.
     if (error instanceof Problem && [400, 403, 404].includes(error.status)) return undefined;

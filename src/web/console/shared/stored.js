@@ -18,7 +18,7 @@ export async function stored(collection, id) {
   }
 }
 
-/** The condition that the document is as it was seen: this one, or none. @param {Stored | undefined} seen
+/** The condition that the document is as it was seen: this one, or none. @param {{etag: string} | undefined} seen
  * @returns {Record<string, string>} */
 export const unchanged = (seen) => (seen ? { 'If-Match': seen.etag } : { 'If-None-Match': '*' });
 
