@@ -66,7 +66,7 @@ export const fetchTransport = {
   quickCallsMax: 64,
   lockCallsMax: environment.location ? 2 : 24, // A browser has six connections to a node, and the commits need some.
 
-  async send(node, { method, path, headers, body, lane }, seconds, signal, attempt) {
+  async send(node, { method, path, headers, body, lane, browser }, seconds, signal, attempt) {
     const controller = new AbortController();
     const unlink = forwardAbort(signal, controller);
     if (attempt) attempt.abandon = controller.abort.bind(controller);
@@ -74,7 +74,7 @@ export const fetchTransport = {
     const closes = now() < (closesUntil.get(node) ?? 0);
     try {
       const sent = headersToSend(node, method, headers);
-      const response = await fetch(node + path, {
+      const response = await (browser?.fetch ?? fetch)(node + path, {
         method,
         headers: { ...Object.fromEntries(sent), ...(closes && { Connection: 'close' }) },
         body,
@@ -85,7 +85,8 @@ export const fetchTransport = {
         ...(lane === 'urgent' && { priority: 'high' }),
         ...(seconds > DISPATCHER_TIMEOUT_SECONDS && { dispatcher: patientDispatcher }),
       });
-      const received = { status: response.status, headers: response.headers, text: await response.text() };
+      const text = browser?.isStream && response.ok ? '' : await response.text();
+      const received = { status: response.status, headers: response.headers, text };
       if (isNodeJs && needsNewConnection(received)) closesUntil.set(node, now() + CLOSE_FOR_MS);
       // A browser has followed a redirect by itself. A status page's 200 must not count as a success.
       if (response.redirected && !new URL(response.url).pathname.endsWith(path.split('?')[0])) {

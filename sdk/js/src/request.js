@@ -14,13 +14,16 @@ import { environment, newId } from './time.js';
  *
  *  @typedef {'read' | 'write' | 'lock' | 'slow' | 'poll' | 'urgent'} Lane */
 
-/** The client's own calls have seven more options. `lane` overrides the lane that method and path suggest. `encoded`
+/** The client's own calls have more options. `lane` overrides the lane that method and path suggest. `encoded`
  *  is a body that is sent as it is. With `raw`, the body of a successful response stays text. `shape` overrides
  *  shapeOf(). With `callerRepeats`, a request leaves a silent node although it has no retries of its own.
  *  `onLeave` is called when it does so. `mayBeHidden` says that a proxy may never pass the path on, so only
- *  a node's own errors are retried.
+ *  a node's own errors are retried. The console passes `browser`.
  *  @typedef {api.RequestOptions & {lane?: Lane, encoded?: string, raw?: boolean, shape?: string,
- *    callerRepeats?: boolean, mayBeHidden?: boolean, onLeave?: () => void}} Options */
+ *    callerRepeats?: boolean, mayBeHidden?: boolean, onLeave?: () => void, browser?: Browser}} Options */
+
+/** `fetch` makes each attempt, in place of the global function. With `isStream`, it reads the body of a success itself.
+ *  @typedef {{fetch: (url: string, init: RequestInit) => Promise<Response>, isStream?: boolean}} Browser */
 
 /** The names of `headers` are spelled like Content-Type. No path or header holds anything that could end a line.
  *  @typedef {object} Prepared
@@ -29,7 +32,8 @@ import { environment, newId } from './time.js';
  *  @property {Map<string, string>} headers
  *  @property {string | undefined} body
  *  @property {Lane} lane
- *  @property {boolean} isWrite */
+ *  @property {boolean} isWrite
+ *  @property {Browser | undefined} browser */
 
 /** @typedef {{status: number, headers: Headers, text: string}} Received */
 
@@ -128,7 +132,7 @@ export function prepare(givenMethod, givenPath, options) {
   }
   if (isWrite && retry === 'key' && !headers.has('Idempotency-Key')) headers.set('Idempotency-Key', newKey());
   /** @type {Prepared} */
-  const request = { method, path, headers, body, lane: 'slow', isWrite };
+  const request = { method, path, headers, body, lane: 'slow', isWrite, browser: options.browser };
   request.lane = chooseLane(request, options);
   return request;
 }

@@ -2,7 +2,9 @@
 #
 # Every picture and style sheet here is part of the program, and every module that main.js or documents.js
 # needs: a new file needs no line here. The modules come in three files: what the first view needs, documents, and some
-# dialogs. The style sheets come as one. A browser shows nothing before it has that, so index.html has it inside too,
+# dialogs. A fourth has a part of the JavaScript client.
+#
+# The style sheets come as one. A browser shows nothing before it has that, so index.html has it inside too,
 # except for the later sheets. The first view does without those, and documents.js has them inside.
 set(later_sheets relations/relations.css grid/rows.css schema/schema.css grid/summary.css schema/table_panel.css)
 file(GLOB files CONFIGURE_DEPENDS *.svg)
@@ -29,7 +31,11 @@ coracle_join(main.js ${CMAKE_CURRENT_SOURCE_DIR}/main.js)
 coracle_join(documents.js ${CMAKE_CURRENT_SOURCE_DIR}/documents.js ${CMAKE_CURRENT_SOURCE_DIR}/main.js)
 coracle_join(dialogs.js ${CMAKE_CURRENT_SOURCE_DIR}/dialogs.js ${CMAKE_CURRENT_SOURCE_DIR}/main.js
   ${CMAKE_CURRENT_SOURCE_DIR}/documents.js)
-foreach(name index.html style.css main.js documents.js dialogs.js)
+file(GLOB client_sources ${PROJECT_SOURCE_DIR}/sdk/js/src/*.js)
+set(join ${PROJECT_SOURCE_DIR}/cmake/join_sources.cmake)
+add_custom_command(OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/client.js DEPENDS client.js ${client_sources} ${join} VERBATIM
+  COMMAND ${CMAKE_COMMAND} -DINPUT=${CMAKE_CURRENT_SOURCE_DIR}/client.js -DOUTPUT=client.js -P ${join})
+foreach(name index.html style.css main.js documents.js dialogs.js client.js)
   list(APPEND files ${CMAKE_CURRENT_BINARY_DIR}/${name})
 endforeach()
 foreach(file IN LISTS files)

@@ -167,7 +167,7 @@ test('by the keyboard alone', { timeout: LIMIT_MS }, async (t) => {
   assert.deepEqual((await ask(cluster.leader, 'GET', ITEM)).json(), { id: 'oar', price: 2 });
 });
 
-test('the first view is small, and the page needs four requests', { timeout: LIMIT_MS }, async (t) => {
+test('the first view is small, and the page needs five requests', { timeout: LIMIT_MS }, async (t) => {
   const page = await open(t, 'about:blank');
   const files = []; // in the order in which they came
   page.on('response', (response) => {
@@ -180,7 +180,7 @@ test('the first view is small, and the page needs four requests', { timeout: LIM
   files.push(...files.splice(2).sort((a, b) => b.name.localeCompare(a.name))); // these come side by side
   assert.deepEqual(
     files.map(({ name }) => name),
-    ['/', '/page/main.js', '/page/documents.js', '/page/dialogs.js'],
+    ['/', '/page/main.js', '/page/documents.js', '/page/dialogs.js', '/page/client.js'],
   );
   const [html, script, rest] = (await Promise.all(files.map(({ body }) => body))).map(({ length }) => length);
   t.diagnostic(`first view: ${html + script} bytes; with the rest of the page ${html + script + rest} bytes`);

@@ -3,12 +3,14 @@
 
 import { reopen } from '../shared/nodes.js';
 import { hush, tell } from '../shared/notices.js';
+import { loadClient } from '../shared/request.js';
 
 const PATIENCE_MS = 2500;
 const LOST = 'Cannot load this part: the node that served the console does not answer.';
 
 export function preloadParts() {
-  Promise.all([import('../documents.js'), import('../dialogs.js')]).catch(() => {}); // waitForPart() tells the user
+  // The user hears of a failure when the part is needed.
+  Promise.all([import('../documents.js'), import('../dialogs.js'), loadClient()]).catch(() => {});
 }
 
 /** Offers another node if the part is late. A browser may never repeat an import that has failed.

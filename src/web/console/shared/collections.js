@@ -100,7 +100,7 @@ async function askDeclaring(revision) {
     const { text } = await askText(`/v1/${kind}`, { isQuiet: true, isOptional: true });
     return JSON.parse(text).map((/** @type {{collection: string}} */ { collection }) => collection);
   }));
-  const isLost = lists.some((one) => one.status === 'rejected' && one.reason instanceof TypeError); // of a fetch
+  const isLost = lists.some((one) => one.status === 'rejected' && one.reason.status === 0);
   if (isLost) return declaring;
   return { names: lists.flatMap((one) => (one.status === 'fulfilled' ? one.value : [])), asOf };
 }

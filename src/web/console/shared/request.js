@@ -1,6 +1,7 @@
-// Requests to the cluster. One that finds its node gone is sent to the next one; writes carry a key by
-// which the cluster knows them again, so they take effect once. Imports and declarations take no key, so their
-// attempts are numbered, and the leader refuses one that arrives after a later one.
+// Requests to the cluster. The JavaScript client repeats them, with a key or with numbered attempts, so that a write
+// takes effect once. The page itself chooses each attempt's node (nodes.js), since it watches all of them anyway.
+//
+// The client is loaded after the first view. Until then, a read makes its first attempt without it.
 
 import { make } from './dom.js';
 import { departure, here, leave } from './nodes.js';
@@ -8,20 +9,18 @@ import { onRights } from './rights.js';
 import { reason, signIn } from './sign_in.js';
 import { onToken, signed, token } from './token.js';
 
-const PATIENCE_MS = 20000; // for a node that answers
-const PAUSE_MS = 400; // when no other node is known to answer
-const AGAIN = [
-  'outcome_unknown',
-  'idempotency_key_in_flight',
-  'leader_unreachable',
-  'not_leader',
-  'not_ready',
-  'stale_attempt',
-];
-const DECLARATION_PATH = /^\/v1\/(?:tokens\/|collections\/[^/?]+\/(?:indexes|schema|search)\/)/;
+// An attempt has no time limit, since a filling or an import may take long. It ends when its node is lost.
+const LIMITS = { retrySeconds: 20, attemptSeconds: Infinity };
+const NO_ANSWER = 'No node of the cluster answers. The console keeps trying to reconnect.';
+const NO_CLIENT = 'The node that served the console does not answer. Open the console again at another node.';
 
-let attemptsSent = 0;
-let stamp = '0'; // the leader tells its stamp when it refuses another
+/** @type {import('../client.js').Cluster | undefined} */
+let client;
+
+export async function loadClient() {
+  const { Cluster } = await import('../client.js').catch(() => Promise.reject(new Problem(0, NO_CLIENT)));
+  return (client ??= new Cluster('/', LIMITS));
+}
 
 /** An answer that says no, or none at all (status 0). The message is for people. */
 export class Problem extends Error {
@@ -40,7 +39,8 @@ async function problemOf(response) {
   const text = await response.text().catch(() => '');
   try {
     const body = JSON.parse(text);
-    return new Problem(response.status, body.detail || body.title || text, body, response.headers);
+    const message = body.code === 'token_needed' ? reason(body.detail) : body.detail || body.title || text;
+    return new Problem(response.status, message, body, response.headers);
   } catch {
     return new Problem(response.status, text || `The request failed with HTTP status ${response.status}.`, {}, response.headers);
   }
@@ -95,28 +95,12 @@ export function rest(ms) {
   return Promise.race([turn, pause(ms)]).then(() => end.abort());
 }
 
-/** @param {Asking} request @param {Problem} problem of its last try @param {number} until */
-const givesUp = (request, problem, until) =>
-  isRefusal(problem) || performance.now() > until || (request.isOnce && mayHaveHappened(problem));
-
-/** @param {unknown} error of an attempt @param {Asking} request */
-const isFinal = (error, { signal, isOptional }) => error instanceof Problem || signal?.aborted || isOptional;
-
-/** A follower's refusal says nothing about an earlier try at a leader that was lost.
- * @param {Problem} problem @param {Problem[]} earlier the problems of the tries before it */
-function withDoubt(problem, earlier) {
-  if (!isRefusal(problem) || !earlier.some(mayHaveHappened)) return problem;
+/** A follower's refusal says nothing about an earlier attempt at a leader that was lost. Neither does a 503.
+ * @param {Problem} problem of the last attempt */
+function withLoss(problem) {
+  if (!isRefusal(problem) && problem.status !== 503) return problem;
   const message = `A node was lost, and the write may have taken effect. ${problem.message}`;
   return new Problem(problem.status, message, { ...problem.body, code: 'outcome_unknown' });
-}
-
-/** Returns the headers of the request's next attempt. @param {Asking} request @param {string} [attemptId] */
-function nextHeaders(request, attemptId) {
-  const headers = signed(request.headers);
-  if (request.fieldsSince) headers.append('Prefer', `fields-since=${request.fieldsSince}`);
-  if (request.change) headers.append('Prefer', `change=${request.change.id}`);
-  if (attemptId) headers.append('Prefer', `attempt=${attemptId}.${++attemptsSent}.${stamp}`);
-  return headers;
 }
 
 /** Notes the number that `coracle undo` takes. A change that has stopped halfway has one too.
@@ -126,80 +110,94 @@ function noteChange({ change }, { headers }) {
   if (change && number && !change.number) Object.assign(change, { number, time: new Date() });
 }
 
-/** @param {Asking} request @param {Problem} problem of one of its attempts */
-function noteLoss({ change, method = 'GET' }, problem) {
-  if (change && method !== 'GET' && mayHaveHappened(problem)) change.isUnsure = true;
+/** Sends one attempt to the node that the page talks to, and leaves that node if it is lost.
+ * @param {string} path @param {Asking} request
+ * @returns {Promise<{response?: Response, problem?: Problem}>} there is no response if no node has answered */
+async function attempt(path, request) {
+  const [node, departed] = [here(), departure()];
+  const signal = request.signal ? AbortSignal.any([request.signal, departed]) : departed;
+  try {
+    const { send = fetch } = request;
+    const headers = signed(request.headers);
+    const response = await send(node.url + path, { ...request, cache: 'no-store', headers, signal });
+    const problem = response.ok ? undefined : await problemOf(response.clone());
+    if (!isOtherPage(response, path) && !(problem && isOfProxy(problem))) return { response, problem };
+  } catch {
+    // The caller has given up, or the node is lost.
+  }
+  if (!request.isOptional && !signal.aborted) leave(node);
+  return {};
 }
 
-/** @param {string} path @param {Asking} request */
-function attemptIdOf(path, { attemptId, method = 'GET', isOnce }) {
-  const isDeclaration = method !== 'GET' && !isOnce && DECLARATION_PATH.test(path);
-  return isDeclaration ? newKey() : attemptId;
+/** Returns the client's options for a request. Bodies stay text, so that numbers keep their digits.
+ * @param {Asking} request @returns {import('../../../../sdk/js/src/request.js').Options} */
+function optionsOf({ headers: given, fieldsSince, change, signal, isOnce, isOptional }) {
+  const headers = new Headers(given);
+  if (fieldsSince) headers.append('Prefer', `fields-since=${fieldsSince}`);
+  if (change) headers.append('Prefer', `change=${change.id}`);
+  return {
+    headers: Object.fromEntries(headers),
+    signal: signal ?? undefined,
+    retry: isOnce ? 'never' : 'plain',
+    retrySeconds: isOptional ? 0 : undefined,
+    raw: true,
+  };
 }
 
-/** Waits until the next attempt is due. @param {Problem} problem of the last @param {boolean} isSameNode */
-async function prepareRetry(problem, isSameNode) {
-  if (problem.code === 'stale_attempt' && problem.body.stamp !== stamp) stamp = problem.body.stamp;
-  else if (isSameNode) await pause(PAUSE_MS);
-}
-
-/**
- * The answer of the first node that gives one. Its body is still to be read. Where a node wants a token, the user is
- * asked for it, and the request sent again.
- * @param {string} path from /v1 on
- * @param {Asking} [request] its signal is for who gives up, not for nodes that are lost
- * @returns {Promise<Response>} a success
- * @throws {Problem}
- */
-export async function ask(path, request = {}) {
-  let until = performance.now() + PATIENCE_MS;
-  /** @type {Problem[]} */
-  const earlier = [];
-  const attemptId = attemptIdOf(path, request);
-  for (;;) {
-    const node = here();
-    const signal = request.signal ? AbortSignal.any([request.signal, departure()]) : departure();
-    const used = token();
-    let problem;
-    try {
-      const headers = nextHeaders(request, attemptId);
-      const response = await fetch(node.url + path, { cache: 'no-store', ...request, headers, signal });
-      if (isOtherPage(response, path)) throw new Error('A proxy has redirected the request');
-      noteChange(request, response);
-      if (response.ok) return response;
-      problem = await problemOf(response);
-      if (isOfProxy(problem)) throw new Error('A proxy could not reach the node');
-      if (problem.code === 'token_needed') {
-        problem.message = reason(problem.message);
-        if (request.isQuiet || (token() === used && !(await signIn(problem.message)))) throw problem;
-        until = performance.now() + PATIENCE_MS;
-        continue;
-      }
-      if (!AGAIN.includes(problem.code)) throw problem;
-    } catch (error) {
-      if (isFinal(error, request)) throw error;
-      problem = new Problem(0, 'No node of the cluster answers. The console keeps trying to reconnect.');
-      leave(node);
-    }
-    noteLoss(request, problem);
-    if (givesUp(request, problem, until)) throw withDoubt(problem, earlier);
-    earlier.push(problem);
-    await prepareRetry(problem, here() === node);
+/** Returns undefined unless the attempt succeeds. @param {Promise<Response>} sent @param {boolean} isStream */
+async function readOnce(sent, isStream) {
+  try {
+    const response = await sent;
+    return response.ok ? { response, text: isStream ? '' : await response.text() } : undefined;
+  } catch {
+    return undefined;
   }
 }
 
-/** The whole answer, asked for again if its node is lost in the middle of it. @param {string} path
+/** Where a node wants a token, the user is asked for it, and the request is sent again.
+ * @param {string} path @param {Asking} request @param {boolean} isStream the caller reads the response's body
+ * @returns {Promise<{response: Response, text: string}>} */
+async function exchange(path, request, isStream) {
+  const { method = 'GET', change } = request;
+  const [options, used] = [optionsOf(request), token()];
+  /** Of the last attempt. @type {{response?: Response, problem?: Problem} | undefined} */
+  let last;
+  const fetch = async (/** @type {string} */ url, /** @type {RequestInit} */ { headers }) => {
+    const { response, problem } = (last = await attempt(url, { ...request, headers }));
+    if (change && method !== 'GET' && (!response || problem?.code === 'outcome_unknown')) change.isUnsure = true;
+    if (!response) throw new Problem(0, NO_ANSWER);
+    noteChange(request, response);
+    // After a follower's refusal, the client would keep looking for the leader. The page links to it instead.
+    return isRefusal(problem) ? new Response(null, { status: response.status }) : response;
+  };
+
+  try {
+    const early = !client && method === 'GET' && (await readOnce(fetch(path, { headers: options.headers }), isStream));
+    if (early) return early;
+    if (last?.problem && last.problem.status < 500) throw last.problem;
+    const { body } = await (await loadClient()).request(method, path, { ...options, browser: { fetch, isStream } });
+    return { response: /** @type {Response} */ (last?.response), text: body };
+  } catch (/** @type {any} */ error) {
+    request.signal?.throwIfAborted();
+    if (!last) throw error;
+    const { problem = new Problem(0, NO_ANSWER) } = last;
+    const mayAsk = problem.code === 'token_needed' && !request.isQuiet;
+    if (mayAsk && (token() !== used || (await signIn(problem.message)))) return exchange(path, request, isStream);
+    throw error.outcomeUnknown ? withLoss(problem) : problem;
+  }
+}
+
+/** The response of the first node that gives one. Its body is still to be read.
+ * @param {string} path from /v1 on
+ * @param {Asking} [request] its signal is for a caller that gives up, not for nodes that are lost
+ * @returns {Promise<Response>} a success @throws {Problem} */
+export const ask = async (path, request = {}) => (await exchange(path, request, true)).response;
+
+/** The whole response, asked for again if its node is lost in the middle of it. @param {string} path
  * @param {Asking} [request] @returns {Promise<{text: string, headers: Headers}>} */
 export async function askText(path, request = {}) {
-  for (;;) {
-    const response = await ask(path, request);
-    try {
-      return { text: await response.text(), headers: response.headers };
-    } catch (error) {
-      if (request.signal?.aborted) throw error;
-      await pause(PAUSE_MS);
-    }
-  }
+  const { response, text } = await exchange(path, request, false);
+  return { text, headers: response.headers };
 }
 
 /** Pages from other hosts over plain HTTP have no crypto.randomUUID. */

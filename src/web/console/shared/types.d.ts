@@ -17,8 +17,8 @@ interface Asking extends RequestInit {
   isOnce?: boolean;
   /** The page works without it. If it gets no answer, it is not repeated, and its node is not given up. */
   isOptional?: boolean;
-  /** Its attempts are numbered with this id, and each ends the earlier ones. */
-  attemptId?: string;
+  /** Makes each attempt, in place of fetch(). */
+  send?: (url: string, init: RequestInit) => Promise<Response>;
   /** A node refuses it if one of its fields was renamed or removed after this revision. */
   fieldsSince?: number;
   /** It is a part of this change. */
@@ -158,6 +158,8 @@ interface Search {
   state: string;
   memory_bytes: number;
   warning?: string;
+  /** From the header. */
+  etag: string;
 }
 
 /** What an import does with a document whose id exists. */
@@ -255,6 +257,8 @@ interface CsvReport {
 
 /** A file whose documents can be read, in batches. */
 interface Source {
+  /** json or csv */
+  format: string;
   /** What the number of an item counts. */
   unit: string;
   /** The first documents, after open() has had no questions. */
@@ -268,10 +272,7 @@ interface Source {
   refusal(source: string, why: string): string;
 }
 
-/** Of an import; `faults` are the first ones, as sentences. */
-interface Progress {
-  /** Of the file that was read. */
-  share: number;
+interface ImportCounts {
   read: number;
   created: number;
   replaced: number;
@@ -279,7 +280,6 @@ interface Progress {
   /** An earlier run has stored them. */
   skipped: number;
   failed: number;
-  faults: string[];
 }
 
 /** A document of an import, where it is in the file, and how it stands there: as cells or as JSON. */
@@ -289,8 +289,4 @@ interface Item {
   source: string;
   /** Why the node would not store this row of a CSV file. */
   refused?: string;
-  /** The id that the console has given it, as JSON. */
-  newId?: string;
-  /** An attempt whose response was lost may have stored it. */
-  isUnsure?: boolean;
 }
