@@ -43,7 +43,8 @@ export async function open(t, url, options = {}, expected = EXPECTED) {
 }
 
 /** Waits for the rest of the page, which comes after the first view: the node that has it may be killed after that. */
-export const whole = (page) => page.evaluate(() => import('/page/dialogs.js').then(() => true));
+export const whole = (page) =>
+  page.evaluate(() => Promise.all([import('/page/dialogs.js'), import('/page/client.js')]).then(() => true));
 
 export const button = (page, name) => page.getByRole('button', { name, exact: true });
 export const label = (page, text) => page.getByLabel(text, { exact: true });
@@ -99,6 +100,16 @@ export const loseResponse = (page, method, status = 502) =>
       return new Response('The proxy has failed.', { status: lost.status });
     };
   }, { method, status });
+
+/** Selects the requests that store an import. */
+export const isImport = ({ searchParams }) => searchParams.has('file') && !searchParams.has('dry_run');
+
+/** The page's next import takes effect, but the page gets this response in place of the node's, or none. */
+export const loseImport = (page, response) =>
+  page.route(isImport, async (route) => {
+    await route.fetch();
+    await (response ? route.fulfill(response) : route.abort());
+  }, { times: 1 });
 
 /** Imports documentOf(1) to documentOf(count). */
 export async function fillWith(node, collection, count, documentOf) {

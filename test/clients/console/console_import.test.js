@@ -2,12 +2,14 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { JsonFile } from '../../../src/web/console/transfer/json_file.js';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { LIMIT_MS, loseResponse, open, pick, press, type } from './browser.js';
+import { isImport, LIMIT_MS, loseImport, open, pick, press, see, type } from './browser.js';
 
 const cluster = withCluster();
 const CASES = JSON.parse(readFileSync(new URL('../../csv/cases.json', import.meta.url), 'utf8'));
@@ -83,7 +85,7 @@ test('a table, its questions, and what was refused', { timeout: LIMIT_MS }, asyn
   await pick(page, 'Import');
   await choose(page, 'goods.csv', 'SKU;Name;Kg;Price\r\nA1;S\xe4ge;1.234;9,50 \x80\r\nA2;"Mod\xe8le";9.500;7 \x80\r\n');
   await dialog.getByLabel('Encoding').selectOption('windows-1252');
-  await press(dialog, '“1.234” is 1234');
+  await dialog.getByRole('button', { name: /thousand/ }).click();
   await press(dialog, 'Store Price as numbers, without units or symbols');
   await dialog.getByRole('cell', { name: '9.50', exact: true }).waitFor();
   assert.deepEqual(await rows(), ['A1\tSäge\t1234\t9.50', 'A2\tModèle\t9500\t7']);
@@ -167,28 +169,92 @@ test('what is pasted or dropped, and new ids', { timeout: LIMIT_MS }, async (t) 
   assert.deepEqual(await get('pasted/x'), { id: 'x', n: 1 });
 });
 
-/** What a browser gets of an answer: nothing, or that the leader was lost before it knew the outcome. */
-const LOSSES = {
-  node: (route) => route.abort(),
-  leader: (route) => route.fulfill({ body: '{"line":2,"status":504}\n{"summary":{"created":0,"replaced":0}}\n' }),
-};
-for (const [lost, answer] of Object.entries(LOSSES)) {
-  test(`a ${lost} is lost, and what it has stored is not refused`, { timeout: LIMIT_MS }, async (t) => {
+/** What a browser gets of a response: nothing, or one that ends before its summary. */
+const LOSSES = { node: undefined, leader: { body: '{"status":503,"code":"change_interrupted"}\n' } };
+for (const [lost, response] of Object.entries(LOSSES)) {
+  test(`a ${lost} is lost, and the import still tells what it has done`, { timeout: LIMIT_MS }, async (t) => {
+    await ask(cluster.leader, 'PUT', `/v1/collections/lost-${lost}/a`, { body: { other: 1 } });
     const page = await open(t, `${cluster.leader.url}/#/c/lost-${lost}`);
     await pick(page, 'Import');
-    await type(page, 'Documents', '{"id": "a"}\n{"id": "b", "n": 1}');
+    await type(page, 'Documents', '{"id": "a"}\n{"id": "b", "n": 1}\n{"n": 2}');
     await page.getByRole('dialog').getByRole('cell', { name: 'b' }).waitFor();
-    if (lost === 'node') await ask(cluster.leader, 'PUT', `/v1/collections/lost-${lost}/a`, { body: { other: 1 } });
-    const once = async (route) => {
-      await route.fetch();
-      await answer(route);
-    };
-    await page.route('**/v1/collections/lost-*?summary=true', once, { times: 1 });
+    await loseImport(page, response);
     await press(page.getByRole('dialog'), 'Import');
-    await page.getByText(/^Done\. 2 documents read: 1 new/).waitFor();
-    assert.equal(await page.getByText('Document 1: a exists already').count(), lost === 'node' ? 1 : 0);
+    await see(page, 'Done. 3 documents read: 2 new, 1 rejected.');
+    await see(page, /^Document 1: .*exists/);
+    assert.equal((await get(`lost-${lost}`)).length, 3);
   });
 }
+
+test('a dry run foretells the counts of the one request that stores a file', { timeout: LIMIT_MS }, async (t) => {
+  for (const id of ['same', 'other']) await ask(cluster.leader, 'PUT', `/v1/collections/told/${id}`, { body: { n: 1 } });
+  const page = await open(t, `${cluster.followers[0].url}/#/c/told`);
+  const dialog = page.getByRole('dialog');
+  let requests = 0;
+  page.on('request', (request) => (requests += isImport(new URL(request.url()))));
+  await pick(page, 'Import');
+  const rows = Array.from({ length: 5000 }, (_, n) => `r${n},${n}`);
+  await choose(page, 'told.csv', ['id,n', 'same,1', 'other,2', ...rows, 'r0,7'].join('\n'));
+  const counts = '5,003 documents read: 5,000 new, 1 unchanged, 2 rejected.';
+  await press(dialog, 'Dry run');
+  await see(dialog, `Dry run, so nothing was stored. ${counts}`);
+  assert.equal((await get('told')).length, 2);
+  await press(dialog, 'Import');
+  await see(dialog, `Done. ${counts}`);
+  await see(dialog, /^Line 5004: /);
+  assert.equal(requests, 1);
+});
+
+test('a file that is corrected on disk and chosen again is read again', { timeout: LIMIT_MS }, async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'coracle-import-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const page = await open(t, `${cluster.leader.url}/#/c/corrected`);
+  const dialog = page.getByRole('dialog');
+  await pick(page, 'Import');
+  for (const name of ['Wrong', 'Right']) {
+    writeFileSync(join(folder, 'names.csv'), `id,name\na,${name}\n`);
+    await dialog.getByLabel('File', { exact: true }).setInputFiles(join(folder, 'names.csv'));
+    await dialog.getByRole('cell', { name }).waitFor();
+  }
+  await press(dialog, 'Import');
+  await see(dialog, 'Done. 1 document read: 1 new.');
+  assert.deepEqual(await get('corrected'), [{ id: 'a', name: 'Right' }]);
+});
+
+test('the answers about 1.200 differ for a reader who uses decimal commas', { timeout: LIMIT_MS }, async (t) => {
+  const page = await open(t, `${cluster.leader.url}/#/c/thousands`, { locale: 'de-DE' });
+  const answers = page.getByRole('dialog').locator('.choices').getByRole('button');
+  await pick(page, 'Import');
+  await choose(page, 'prices.csv', 'id;price\na;1.200\n');
+  await answers.first().waitFor();
+  const texts = await answers.allTextContents();
+  assert.ok(texts.length >= 2);
+  assert.equal(new Set(texts.map((text) => text.replace(/[.,]/g, ''))).size, texts.length, texts.join('\n'));
+  await answers.filter({ hasText: 'thousand' }).first().click();
+  await page.getByRole('dialog').getByRole('cell', { name: '1200', exact: true }).waitFor();
+});
+
+test('a file without a header takes the names of its columns', { timeout: LIMIT_MS }, async (t) => {
+  const page = await open(t, `${cluster.leader.url}/#/c/headless`);
+  const dialog = page.getByRole('dialog');
+  await pick(page, 'Import');
+  await choose(page, 'points.csv', '1,2.5\n2,3.5\n');
+  await dialog.getByLabel('(columns)').fill('id,height');
+  await page.keyboard.press('Tab');
+  await press(dialog, 'Import');
+  await see(dialog, 'Done. 2 documents read: 2 new.');
+  assert.deepEqual((await get('headless')).map(({ height }) => height), [2.5, 3.5]);
+});
+
+test('a large file of which every row is rejected comes to its end', { timeout: LIMIT_MS }, async (t) => {
+  await ask(cluster.leader, 'PUT', '/v1/collections/none/schema/current', { body: { required: ['name'] } });
+  const page = await open(t, `${cluster.leader.url}/#/c/none`);
+  const dialog = page.getByRole('dialog');
+  await pick(page, 'Import');
+  await drop(dialog, 'none.ndjson', `{"id":"a#","text":"${'x'.repeat(200)}"}`, 150000);
+  await press(dialog, 'Import');
+  await see(dialog, 'Done. 150,000 documents read: 0 new, 150,000 rejected.');
+});
 
 test('a file is read by the schema, also for a merge and after a lost response', { timeout: LIMIT_MS }, async (t) => {
   const at = { type: 'string', format: 'date-time' };
@@ -201,7 +267,7 @@ test('a file is read by the schema, also for a merge and after a lost response',
   await choose(page, 'visits.csv', 'id;at;zip\na;01.07.2026 12:00:00,1234;80331\n');
   await press(dialog, 'the times are in Europe/Berlin');
   await dialog.getByText('digits beyond milliseconds are cut from 1 time').waitFor();
-  await loseResponse(page, 'POST');
+  await loseImport(page, { status: 502 });
   await press(dialog, 'Import');
   await page.getByText('Done. 1 document read: 1 new.').waitFor();
 
@@ -278,7 +344,7 @@ for (const format of ['csv', 'ndjson']) {
     const dialog = page.getByRole('dialog');
     await pick(page, 'Import');
 
-    // The last two rows repeat keys of the first batch.
+    // The last two rows repeat keys that are far ahead of them.
     const rows = [...Array.from({ length: 2100 }, (_, n) => [`p${n}`, n]), ['P1', 7], ['p2', 7]];
     const lineOf = ([SKU, n]) => (format === 'csv' ? `${SKU},${n}` : JSON.stringify({ SKU, n }));
     await choose(page, `feed.${format}`, (format === 'csv' ? 'SKU,n\n' : '') + rows.map(lineOf).join('\n'));
@@ -305,20 +371,31 @@ test('a doubtful date is asked about before anything is stored', { timeout: LIMI
   assert.deepEqual((await get('dues')).map(({ due }) => due), ['2026-03-01', '2026-03-01']);
 });
 
-test('a large import is cancelled', { timeout: LIMIT_MS }, async (t) => {
+test('a cancelled import continues in a later dialog, and stores no row twice', { timeout: LIMIT_MS }, async (t) => {
   const page = await open(t, `${cluster.leader.url}/#/c/large`);
   const dialog = page.getByRole('dialog');
+  const count = async () => (await get('')).find(({ name }) => name === 'large')?.count ?? 0;
   await pick(page, 'Import');
-  await drop(dialog, 'large.csv', `id;text\nA#;${'x'.repeat(100)}`, 100000);
-  await dialog.getByRole('cell', { name: 'A9', exact: true }).waitFor();
+  await drop(dialog, 'large.ndjson', `{"n":#,"text":"${'x'.repeat(100)}"}`, 40000);
+
+  // A slow link keeps the upload under way until it is cancelled.
+  const session = await page.context().newCDPSession(page);
+  const limit = (uploadThroughput) =>
+    session.send('Network.emulateNetworkConditions', { offline: false, latency: 0, downloadThroughput: -1, uploadThroughput });
+  await session.send('Network.enable');
+  await limit(200000);
   await press(dialog, 'Import');
-  await dialog.getByText(/ documents read: [\d,]{4,} new/).waitFor();
+  await page.locator('#collections').getByText('large').waitFor();
   await press(dialog, 'Cancel');
-  await dialog.getByText(/^Stopped\. /).waitFor();
-  const said = await dialog.getByText(/^Stopped\. /).innerText();
-  const there = (await get('')).find(({ name }) => name === 'large').count;
-  assert.equal(/read: ([\d,]+) new/.exec(said)[1].replaceAll(',', ''), String(there));
-  await dialog.getByRole('button', { name: 'Import' }).waitFor();
+  await see(dialog, /^Stopped\. Some documents may be stored/);
+  assert.ok((await count()) < 40000);
+  await limit(-1);
+
+  await press(dialog, 'Close');
+  await pick(page, 'Import');
+  await press(dialog, 'Continue');
+  await see(dialog, 'Done. 40,000 documents read: 40,000 new.');
+  assert.equal(await count(), 40000);
 });
 
 test('a table over the limit, one with a title, and one with markup', { timeout: LIMIT_MS }, async (t) => {

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { button, dialog, fillWith, label, LIMIT_MS, loseResponse, open, pick, press } from './browser.js';
+import { button, dialog, fillWith, label, LIMIT_MS, loseImport, loseResponse, open, pick, press } from './browser.js';
 import { see, shows, type } from './browser.js';
 
 const cluster = withCluster();
@@ -85,13 +85,14 @@ test('a second import sends only the rows that the first has not stored', OPTION
   await runImport(page, '2 documents read: 2 new.');
 });
 
-test('an import that has failed in doubt keeps its ids for the next try', OPTIONS, async (t) => {
+test('an import whose outcome is unknown continues, and stores no row twice', OPTIONS, async (t) => {
   const page = await view(t, 'doubt');
   await pick(page, 'Import');
   await paste(page, '{"item":"oar"}\n{"item":"sail"}', 'sail');
-  await loseResponse(page, 'POST', 403);
+  await loseImport(page, { status: 403, body: 'The proxy has failed.' });
   await runImport(page, 'The proxy has failed.');
-  await runImport(page, 'Done. 2 documents read: 2 new.');
+  await press(dialog(page), 'Continue');
+  await see(dialog(page), 'Done. 2 documents read: 2 new.');
   assert.deepEqual(await valuesOf('doubt', 'item'), ['oar', 'sail']);
   await undo(page);
   assert.deepEqual(await send('GET', 'doubt'), []);

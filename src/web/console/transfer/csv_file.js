@@ -1,5 +1,5 @@
 // The documents of a CSV file. A node reads the file in a dry run, which stores nothing. The console then imports
-// them like any others, so it can continue at another node without storing a row twice.
+// them like any others, so it can skip rows that are stored already, and collect the rejected ones.
 
 import { ask, pathOf } from '../shared/request.js';
 import { asksForEncoding, encodingOf, encodingQuestion } from './encodings.js';
@@ -30,6 +30,7 @@ export class CsvFile {
   constructor(file, collection) {
     this.file = file;
     this.collection = collection;
+    this.format = 'csv';
     this.unit = 'Line';
     /** @type {ReadingOptions} */
     this.options = {};

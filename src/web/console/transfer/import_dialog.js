@@ -1,10 +1,10 @@
 // The window that takes a file into a collection: the file, how it is read, and what became of its documents.
 
-import { documents, load } from '../shared/collections.js';
+import { documents, reloadCounts } from '../shared/collections.js';
 import { curl, quote } from '../shared/curl.js';
 import { CurlLine } from '../shared/curl_line.js';
 import { Dialog } from '../shared/dialog.js';
-import { button, fill, make } from '../shared/dom.js';
+import { button, fill, make, say } from '../shared/dom.js';
 import { Reading } from './import_reading.js';
 import { ImportedRows } from './imported_rows.js';
 import { Importer } from './importer.js';
@@ -14,6 +14,7 @@ import { leaderLink, messageOf, pathOf } from '../shared/request.js';
 import { queryText, withValue } from '../shared/route.js';
 import { CsvFile } from './csv_file.js';
 import { save } from './transfer.js';
+import { onForget } from '../shared/token.js';
 import { written } from '../shared/written.js';
 
 const TYPING_MS = 400;
@@ -25,6 +26,13 @@ const EXISTING = {
   merge: 'Merge the new fields into it',
 };
 
+const INTERRUPTED =
+  'Some documents may be stored. “Continue” stores the rest, and none twice. After an undo, start over instead.';
+
+/** By collection: the import that can be continued, also in a later dialog. @type {Map<string, Importer>} */
+const interrupted = new Map();
+onForget(() => interrupted.clear());
+
 export class ImportDialog {
   /** @param {string} collection */
   constructor(collection) {
@@ -35,7 +43,8 @@ export class ImportDialog {
       type: 'file',
       accept: '.csv,.tsv,.tab,.txt,.json,.ndjson,.jsonl,text/csv,text/plain',
       'aria-label': 'File',
-      onchange: () => this.take(this.file.files?.[0]),
+      onchange: () => this.takeChosen(),
+      oncancel: () => this.takeChosen(), // Chromium sends this if the same path is chosen again
     });
     this.text = make('textarea', {
       ...{ rows: 3, spellcheck: 'false', 'aria-label': 'Documents' },
@@ -56,14 +65,19 @@ export class ImportDialog {
     this.bar = make('progress', { 'aria-label': 'Progress', max: 1, hidden: true });
     this.faults = make('ul', { class: 'faults', tabindex: 0, 'aria-label': 'Rejected documents', hidden: true });
     this.start = button('Import', () => this.run(), { class: 'main', disabled: true });
+    this.dryRun = button('Dry run', () => this.foretell(), { disabled: true });
+    this.resume = button('Continue', () => this.run(), { class: 'main', hidden: true });
+    this.restart = button('Start over', () => this.abandon(), { hidden: true });
     this.cancel = button('Cancel', () => (this.running ? this.running.abort() : this.window.leave()));
     this.download = button('Download rejected documents', () => this.saveRefused(), { hidden: true });
     this.line = new CurlLine();
     this.name = ''; // of the file
+    /** The last one from the file input. @type {File | undefined} */
+    this.chosen = undefined;
     this.isReady = false; // it is read, and raises no question
     this.reading = new Reading(collection, (isReady) => {
       this.isReady = isReady;
-      this.start.disabled = !isReady;
+      this.start.disabled = this.dryRun.disabled = !isReady;
       this.showLine();
     }, (share) => this.showShare(share)); // prettier-ignore
     /** @type {AbortController | undefined} */
@@ -95,15 +109,19 @@ export class ImportDialog {
       this.reading.element,
       make('label', {}, this.existingLabel, this.existing),
     );
+    const buttons = [this.start, this.dryRun, this.resume, this.restart, this.cancel, this.download];
     this.window.open(
       source,
       this.bar,
       this.state,
       this.faults,
       this.skipsLabel,
-      make('footer', { class: 'actions' }, this.start, this.cancel, this.download),
+      make('footer', { class: 'actions' }, ...buttons),
       this.line.element,
     );
+    if (!interrupted.has(this.collection)) return;
+    fill(this.state, `An import was interrupted. ${INTERRUPTED}`);
+    this.showButtons();
   }
 
   /** A finished import can be repeated only without skipping. */
@@ -120,17 +138,23 @@ export class ImportDialog {
   type() {
     clearTimeout(this.timer);
     this.isReady = false;
-    this.start.disabled = true;
+    this.start.disabled = this.dryRun.disabled = true;
     this.timer = setTimeout(() => {
       this.file.value = '';
       this.take(this.text.value.trim() ? new File([this.text.value], '') : undefined);
     }, TYPING_MS);
   }
 
+  /** A picker that the user has closed leaves the same object. */
+  takeChosen() {
+    const file = this.file.files?.[0];
+    if (file !== this.chosen) this.take((this.chosen = file));
+  }
+
   /** @param {File | undefined} file */
   async take(file) {
     await this.recalling;
-    if (this.running) return;
+    if (this.running || interrupted.has(this.collection)) return;
     // The same name, or pasted text again, is most likely a correction.
     this.name = file?.name ?? this.imported.name;
     if (this.name !== this.imported.name) this.startAfresh();
@@ -161,90 +185,136 @@ export class ImportDialog {
     this.bar.value = share;
   }
 
+  /** The parameters of the import that the user has chosen. */
+  get query() {
+    const { value: existing } = this.existing;
+    const conversion = withValue(this.reading.conversion(), 'by', this.reading.options.by);
+    return withValue(conversion, 'existing', existing === 'fail' ? '' : existing);
+  }
+
   /** The same for a terminal. */
   showLine() {
-    const { source } = this.reading;
-    const [existing, { by }] = [this.existing.value, this.reading.options];
-    const conversion = withValue(this.reading.conversion(), 'by', by);
-    const query = withValue(conversion, 'existing', existing === 'fail' ? '' : existing);
+    const { query, reading: { source } } = this;
+    const { by, encoding } = this.reading.options;
     fill(this.existingLabel, `If ${by ? 'a key' : 'an id'} exists already`);
-    const { encoding } = this.reading.options;
     const jsonType = `application/x-ndjson${encoding ? `; charset=${encoding}` : ''}`;
     const [path, type, options] =
       source instanceof CsvFile
         ? [source.path(Object.fromEntries(query)), 'text/csv', ['--data-binary', quote(`@${this.name || 'sheet.csv'}`)]]
         : [pathOf(this.collection) + queryText(query), jsonType, ['-T', 'documents.ndjson']];
     this.line.show(curl(here().url + path, { method: 'POST', headers: { 'Content-Type': type }, options }));
-    this.line.element.hidden = this.skips.checked && !this.skipsLabel.hidden; // it would store those rows again
+    const wouldStoreTwice = interrupted.has(this.collection) || (this.skips.checked && !this.skipsLabel.hidden);
+    this.line.element.hidden = wouldStoreTwice;
+  }
+
+  /** @param {ImportedRows} imported */
+  newImporter(imported) {
+    const { source, declared } = this.reading;
+    return new Importer(this.collection, /** @type {Source} */ (source), this.query, declared, imported);
+  }
+
+  /** Reads the file, unless that is done, and sends it. Shows the outcome, and returns whether the summary has come.
+   * @param {Importer} importer @param {'store' | 'foretell'} action @param {string} done begins the counts */
+  async send(importer, action, done) {
+    const { signal } = (this.running = new AbortController());
+    const showing = (/** @type {string} */ verb) => (/** @type {number} */ share) => {
+      this.bar.value = share;
+      say(this.state, `${verb} ${documents(importer.counts.read)}…`);
+    };
+    this.importer = importer;
+    this.faults.hidden = true;
+    this.showButtons();
+    try {
+      if (!importer.isInterrupted) await importer.read(signal, showing('Read'));
+      await importer[action](signal, showing('Sending'));
+      this.report(importer, done);
+      return true;
+    } catch (error) {
+      const why = signal.aborted ? 'Stopped.' : messageOf(error);
+      fill(this.state, `${why} ${importer.isInterrupted ? INTERRUPTED : 'Nothing was stored.'}`, leaderLink(error));
+      return false;
+    } finally {
+      if (importer.isInterrupted) interrupted.set(this.collection, importer);
+      else interrupted.delete(this.collection);
+      this.running = undefined;
+      this.showButtons();
+    }
+  }
+
+  foretell() {
+    const imported = this.skips.checked ? this.imported : new ImportedRows(this.name);
+    return this.send(this.newImporter(imported), 'foretell', 'Dry run, so nothing was stored.');
   }
 
   async run() {
-    const { source, declared } = this.reading;
-    if (!source) return;
-    const running = new AbortController();
-    const existing = /** @type {Existing} */ (this.existing.value);
-    const [conversion, { by }] = [this.reading.conversion(), this.reading.options];
-    if (!this.skips.checked) this.startAfresh();
-    const onProgress = (/** @type {Progress} */ progress) => this.report(progress);
-    const importer = new Importer(this.collection, existing, conversion, by, this.imported, onProgress);
-    if (this.unfinished) importer.continueFrom(this.unfinished);
-    this.running = running;
-    this.importer = importer;
-    this.setRunning(true);
-    const { signal: closing } = this.window.closing;
-    const error = await importer.take(source, declared, running.signal, closing).catch((thrown) => thrown);
-    const why = error ? messageOf(error) : '';
-    const wasStopped = running.signal.aborted;
-    this.report(importer.progress, `${wasStopped ? 'Stopped.' : why || 'Done.'} `);
-    this.tellUndo(importer, !wasStopped && !why);
-    this.showImported();
-    for (const warning of importer.warnings) this.state.append(make('br'), warning);
-    this.state.append(leaderLink(error) ?? '');
-    const isFinished = !wasStopped && !why && importer.progress.failed === 0;
-    this.start.disabled = isFinished;
-    this.unfinished = isFinished ? undefined : importer;
+    let importer = interrupted.get(this.collection);
+    if (!importer) {
+      if (!this.skips.checked) this.startAfresh();
+      importer = this.newImporter(this.imported);
+      if (this.unfinished) importer.continueFrom(this.unfinished);
+    }
+    const isComplete = await this.send(importer, 'store', 'Done.');
+
+    const isFinished = isComplete && importer.counts.failed === 0;
+    this.tellUndo(importer, isComplete);
+    this.imported = importer.imported;
     this.imported.keep(this.collection, isFinished);
-    this.running = undefined;
-    this.setRunning(false);
-    load();
+    this.showImported();
+    this.start.disabled = isFinished || !this.isReady;
+    this.unfinished = isFinished ? undefined : importer;
+    reloadCounts();
   }
 
-  /** @param {Importer} importer @param {boolean} isComplete it has read the whole file */
-  tellUndo({ totals: { created, replaced }, existing, undo }, isComplete) {
-    const changed = `${written(created)} new, ${written(replaced)} ${existing === 'merge' ? 'merged' : 'replaced'}`;
+  /** Forgets the interrupted import. What it has stored stays. */
+  abandon() {
+    interrupted.delete(this.collection);
+    this.unfinished = undefined;
+    fill(this.state);
+    this.showButtons();
+    this.showLine();
+    this.file.focus();
+  }
+
+  /** @param {Importer} importer @param {boolean} isComplete */
+  tellUndo({ totals: { created, replaced }, merges, undo }, isComplete) {
+    const changed = `${written(created)} new, ${written(replaced)} ${merges ? 'merged' : 'replaced'}`;
     const stored = documents(created + replaced) + (replaced > 0 ? ` (${changed})` : '');
-    const text = isComplete ? `Imported ${stored}.` : `The import was stopped after storing ${stored}.`;
-    if (created + replaced > 0 || undo.change.isUnsure) undo.show(text);
+    const text = isComplete ? `Imported ${stored}.` : 'The import was stopped.';
+    if (created + replaced > 0 || (undo.change.isUnsure && !isComplete)) undo.show(text);
     else if (this.window.closing.signal.aborted) tell(text);
   }
 
-  /** @param {boolean} isRunning */
-  setRunning(isRunning) {
-    for (const field of [this.file, this.text, this.existing, this.skips]) field.disabled = isRunning;
-    this.reading.element.inert = this.start.hidden = isRunning;
+  showButtons() {
+    const isRunning = this.running !== undefined;
+    const isFixed = isRunning || interrupted.has(this.collection);
+    for (const field of [this.file, this.text, this.existing, this.skips]) field.disabled = isFixed;
+    this.reading.element.inert = this.start.hidden = this.dryRun.hidden = isFixed;
+    this.resume.hidden = this.restart.hidden = isRunning || !isFixed;
     this.cancel.hidden = this.bar.hidden = !isRunning;
     if (isRunning) this.cancel.focus();
-    this.download.hidden = isRunning || !this.importer?.progress.failed;
+    this.download.hidden = isFixed || !this.importer?.faults.length;
   }
 
-  /** @param {Progress} progress @param {string} [before] */
-  report({ share, read: count, created, replaced, unchanged, skipped, failed, faults }, before = '') {
+  /** @param {Importer} importer @param {string} before */
+  report({ counts, merges, failures, faults, warnings }, before) {
+    const { read: count, created, replaced, unchanged, skipped, failed } = counts;
     const parts = [
       `${written(created)} new`,
-      replaced > 0 && `${written(replaced)} ${this.importer?.existing === 'merge' ? 'merged' : 'replaced'}`,
+      replaced > 0 && `${written(replaced)} ${merges ? 'merged' : 'replaced'}`,
       unchanged > 0 && `${written(unchanged)} unchanged`,
       skipped > 0 && `${written(skipped)} skipped`,
       failed > 0 && `${written(failed)} rejected`,
     ];
-    this.bar.value = share;
-    fill(this.state, `${before}${documents(count)} read: ${parts.filter(Boolean).join(', ')}.`);
+    fill(this.state, `${before} ${documents(count)} read: ${parts.filter(Boolean).join(', ')}.`);
+    const unknown = failed - failures.size;
+    const loss = `The import was interrupted, so ${written(unknown)} of the rejected rows are unknown.`;
+    for (const warning of unknown > 0 ? [loss, ...warnings] : warnings) this.state.append(make('br'), warning);
     fill(this.faults, ...faults.map((fault) => make('li', {}, fault)));
     this.faults.hidden = faults.length === 0;
   }
 
   saveRefused() {
-    const ending = this.reading.source instanceof CsvFile ? 'csv' : 'ndjson';
-    save(new Blob(this.importer?.refused), `${this.collection}.refused.${ending}`);
+    const { refused, source } = /** @type {Importer} */ (this.importer);
+    save(refused.blob, `${this.collection}.refused.${source instanceof CsvFile ? 'csv' : 'ndjson'}`);
   }
 }
-

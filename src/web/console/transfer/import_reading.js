@@ -5,11 +5,11 @@ import { listedSchema } from '../shared/collections.js';
 import { cell, columnsOf, isNumeric, restOf } from '../shared/columns.js';
 import { declarationsOf, NO_DECLARATIONS } from '../shared/declarations.js';
 import { button, make, renew } from '../shared/dom.js';
-import { labelOf, valueAt } from '../shared/fields.js';
+import { labelOf, stepsOf, valueAt } from '../shared/fields.js';
 import { read } from '../shared/json.js';
+import { askText } from '../shared/request.js';
 import { withValue } from '../shared/route.js';
 import { asksForEncoding, encodingChoices } from './encodings.js';
-import { keysOf, lettersOf } from './import_key.js';
 import { JsonFile } from './json_file.js';
 import { CsvFile } from './csv_file.js';
 
@@ -45,6 +45,20 @@ async function sourceOf(file, collection, { columns }) {
   const required = columns.filter(({ rules }) => rules.isRequired).map(({ name }) => name);
   return isJson ? new JsonFile(file, required) : new CsvFile(file, collection);
 }
+
+/** Returns the names of the collection's unique indexes that can be a key.
+ * @param {string} collection @param {AbortSignal} signal */
+async function keysOf(collection, signal) {
+  /** @type {Index[]} */
+  const indexes = JSON.parse((await askText('/v1/indexes', { signal, isQuiet: true })).text);
+  const hasSingleValues = (/** @type {Index} */ { fields = [] }) => !fields.some((path) => stepsOf(path).includes('*'));
+  return indexes
+    .filter((index) => index.collection === collection && index.unique && hasSingleValues(index))
+    .map(({ member }) => member);
+}
+
+/** A node takes "Boss Id" for the declared field boss_id. @param {string} name */
+const lettersOf = (name) => name.toLowerCase().replace(/[-_ ]/g, '');
 
 /** @param {string} name @param {Declarations} declared */
 const isFieldOfSerialTable = (name, { isSerial, columns }) =>
@@ -371,6 +385,7 @@ export class Reading {
         this.field('Two-digit years from', 'century', 'number'),
         this.field('Word for no value', 'null', 'text'),
         this.field('Header line', 'header', 'number', header ?? report.header?.toString()),
+        this.field('Column names, without a header', 'columns', 'text'),
         this.field('Last line to import', 'last', 'number'),
       ),
     );

@@ -1,16 +1,17 @@
-// The rows that earlier runs of an import have stored, so that the next run sends only the rest. A row without an id
-// would otherwise be stored twice.
+// The rows that earlier runs of an import have stored, so that the next run sends only the rest. Only rows without
+// an id or a key are noted, since those would be stored twice.
 //
 // A row is known by a hash of its text in the file. So it is still known after other rows were corrected, and takes
 // only eight bytes. Equal rows are counted, since a file may well have two.
 
+import { askList } from '../shared/list.js';
 import { stored } from '../shared/stored.js';
 
 /** By collection. The user may have to close the dialog to mend what has failed. @type {Map<string, ImportedRows>} */
 const unfinished = new Map();
 
-/** Returns 53 bits, which a Number holds. @param {Item} item */
-function hashOf({ source }) {
+/** Returns 53 bits, which a Number holds. @param {string} source */
+export function hashOf(source) {
   let [high, low] = [source.length, 1];
   for (let at = 0; at < source.length; at++) {
     const unit = source.charCodeAt(at);
@@ -37,15 +38,13 @@ export class ImportedRows {
   /** @param {string} name of the file; '' for pasted text */
   constructor(name) {
     this.name = name;
-    /** The new id of a row that may be stored, as JSON. @type {string | undefined} */
+    /** The id of a row that was stored. @type {string | undefined} */
     this.someId = undefined;
     /** @type {number[]} */
     this.hashes = [];
-    /** The new ids of rows whose response was lost, as JSON, by hash. @type {Map<number, string[]>} */
-    this.unsure = new Map();
   }
 
-  /** Keeps the rows for the collection's next dialog if some are left. Rows with ids of their own need no such help.
+  /** Keeps the rows for the collection's next dialog if some are left.
    * @param {string} collection @param {boolean} isFinished */
   keep(collection, isFinished) {
     if (isFinished || this.someId === undefined) unfinished.delete(collection);
@@ -57,39 +56,30 @@ export class ImportedRows {
   static async recall(collection) {
     const rows = unfinished.get(collection);
     if (!rows?.someId) return undefined;
-    const isThere = await stored(collection, String(JSON.parse(rows.someId))).catch(() => true);
+    const isThere = await stored(collection, rows.someId).catch(() => true);
     return isThere ? rows : undefined;
   }
 
-  /** @param {Item} item is stored */
-  add(item) {
-    this.hashes.push(hashOf(item));
-    this.someId = item.newId ?? this.someId;
+  /** @param {number} hash of a row that is stored */
+  add(hash) {
+    this.hashes.push(hash);
   }
 
-  /** @param {Item} item may be stored */
-  addUnsure(item) {
-    if (item.newId === undefined) return; // its own id or key keeps it from being stored twice
-    this.someId ??= item.newId;
-    const hash = hashOf(item);
-    const ids = this.unsure.get(hash) ?? [];
-    ids.push(item.newId);
-    this.unsure.set(hash, ids);
-  }
-
-  /** Returns the id under which a row may be stored. It must be sent with that again. @param {Item} item */
-  takeUnsureId(item) {
-    return this.unsure.size > 0 ? this.unsure.get(hashOf(item))?.shift() : undefined;
+  /** Generated ids ascend, so the greatest one belongs to the import that has just ended. @param {string} collection */
+  async noteNewest(collection) {
+    /** @type {Pairs} */
+    const query = [['sort', '-id'], ['limit', '1'], ['fields', 'id'], ['count', 'false']];
+    const newest = await askList(collection, query, { isQuiet: true, isOptional: true }).catch(() => undefined);
+    this.someId = JSON.parse(newest?.text ?? '[]')[0]?.id.toString() ?? this.someId;
   }
 
   /** Returns a test for one pass over the file: whether the next row was stored before that pass began.
-   * @returns {(item: Item) => boolean} */
+   * @returns {(hash: number) => boolean} */
   newTest() {
     if (this.hashes.length === 0) return () => false;
     const sorted = Float64Array.from(this.hashes).sort();
     const found = new Uint32Array(sorted.length + 1); // how often, at the first position of each hash
-    return (item) => {
-      const hash = hashOf(item);
+    return (hash) => {
       const first = positionOf(sorted, hash);
       if (sorted[first + found[first]] !== hash) return false;
       found[first]++;

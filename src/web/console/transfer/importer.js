@@ -1,53 +1,88 @@
-// Many documents at once, in batches. A batch that was lost with its node is sent again, so each document
-// has its id before, or a unique key by which the node finds it.
+// Imports a file as one request. The node gives the ids, waits for parents, and rejects repeated keys. After a failure,
+// the same body goes out again with the same idempotency key, and the node continues where it has stopped.
 
-import { Mistake } from '../shared/json.js';
-import { here } from '../shared/nodes.js';
-import { ask, hasCode, isRefusal, mayHaveHappened, pathOf, pause } from '../shared/request.js';
+import { linesOf } from '../shared/feed.js';
+import { Mistake, readDocument } from '../shared/json.js';
+import { ask, newKey, pathOf, pause, Problem, write } from '../shared/request.js';
 import { queryText, withValue } from '../shared/route.js';
-import { stored } from '../shared/stored.js';
 import { Undo } from '../shared/undo_line.js';
-import { IdCopies } from './id_copies.js';
-import { ImportKey } from './import_key.js';
-import { NewIds } from './new_ids.js';
-import { Orphans } from './orphans.js';
+import { hashOf } from './imported_rows.js';
+import { uploadWith } from './upload.js';
 
-const BATCH = 2000; // documents
-const BATCH_TEXT = 1 << 20;
 const TRIES = 10;
 const PAUSE_MS = 500;
 const FAULTS_MAX = 100; // that are shown
-const REFUSED_PARTS = 1000;
-const OUTCOME_UNKNOWN = 504;
+const PART_CHARACTERS = 1 << 20;
+
+/** Collects a text in blobs, which a browser keeps outside the page's memory. */
+class LongText {
+  /** @type {Blob[]} */
+  parts = [];
+  rest = '';
+
+  /** @param {string} text */
+  add(text) {
+    this.rest += text;
+    if (this.rest.length < PART_CHARACTERS) return;
+    this.parts.push(new Blob([this.rest]));
+    this.rest = '';
+  }
+
+  get blob() {
+    return new Blob([...this.parts, this.rest]);
+  }
+}
+
+/** Returns the document's id, or null. @param {string} text @throws {Mistake} */
+function givenId(text) {
+  let document;
+  try {
+    document = JSON.parse(text);
+  } catch {
+    document = undefined;
+  }
+  if (!document || typeof document !== 'object' || Array.isArray(document)) readDocument(text); // says what is wrong
+  return document.id ?? null;
+}
+
+/** Whether the same request may get further. @param {unknown} error */
+const isTemporary = (error) =>
+  error instanceof Problem && ([0, 503, 504].includes(error.status) || error.code === 'idempotency_key_in_flight');
 
 export class Importer {
-  /** @param {string} collection @param {Existing} existing @param {Pairs} conversion parameters of each request
-   * @param {string | undefined} by the key
-   * @param {import('./imported_rows.js').ImportedRows} imported by earlier runs; it gets the rows of this one too
-   * @param {(progress: Progress) => void} onProgress */
-  constructor(collection, existing, conversion, by, imported, onProgress) {
-    this.imported = imported;
-    this.isSkipped = imported.newTest();
+  /** @param {string} collection @param {Source} source @param {Pairs} query the user's choices
+   * @param {import('../shared/declarations.js').Declarations} declared as in the preview
+   * @param {import('./imported_rows.js').ImportedRows} imported by earlier runs; it gets the rows of this one too */
+  constructor(collection, source, query, declared, imported) {
     this.collection = collection;
-    this.by = by;
-    this.key = by ? new ImportKey(collection, by, conversion) : undefined;
-    this.existing = existing;
-    this.conversion = conversion;
-    /** Of the first batch that has some. @type {string[]} */
-    this.warnings = [];
-    this.onProgress = onProgress;
-    /** It makes all batches one change for `coracle undo`. */
+    this.source = source;
+    this.query = withValue([...query, ['file', source.format], ['summary', 'true']], 'id_copy', source.idCopyField);
+    this.declared = declared;
+    this.imported = imported;
+    this.key = newKey();
     this.undo = new Undo(collection);
     this.earlierTotals = { created: 0, replaced: 0 };
-    /** The revision of the preview's schema, or else of the first response. */
-    this.fieldsSince = 0;
-    /** @type {Progress} */
-    this.progress = { share: 0, read: 0, created: 0, replaced: 0, unchanged: 0, skipped: 0, failed: 0, faults: [] };
-    /** The refused ones, as a file that can be corrected and imported again. @type {BlobPart[]} */
-    this.refused = [];
-    this.ids = new NewIds();
-    this.idCopies = new IdCopies(collection);
-    this.orphans = new Orphans();
+
+    /** Each document stands in the line that has its number, so the node's results and messages have those numbers. */
+    this.body = new LongText();
+    /** The number and the source of each row, for the file of rejected rows. */
+    this.rows = new LongText();
+    /** By number: the hashes of the rows that have neither an id nor a key. @type {number[]} */
+    this.newRows = [];
+    this.greatestId = 0;
+    /** By number: why a row was rejected. @type {Map<number, string>} */
+    this.failures = new Map();
+
+    /** @type {ImportCounts} */
+    this.counts = { read: 0, created: 0, replaced: 0, unchanged: 0, skipped: 0, failed: 0 };
+    /** The node may have stored rows, but has not sent its summary. */
+    this.isInterrupted = false;
+    /** @type {string[]} */
+    this.warnings = [];
+    /** The first failures, as sentences. @type {string[]} */
+    this.faults = [];
+    /** The rejected rows, as a file that can be corrected and imported again. */
+    this.refused = new LongText();
   }
 
   /** Makes this run a part of an earlier one's change, so that one undo takes back both. @param {Importer} earlier */
@@ -58,193 +93,139 @@ export class Importer {
 
   /** What the whole change has stored. */
   get totals() {
-    const { progress, earlierTotals: earlier } = this;
-    return { created: earlier.created + progress.created, replaced: earlier.replaced + progress.replaced };
+    const { counts, earlierTotals: earlier } = this;
+    return { created: earlier.created + counts.created, replaced: earlier.replaced + counts.replaced };
   }
 
-  get path() {
-    const query = withValue([['summary', 'true']], 'existing', this.existing === 'fail' ? '' : this.existing);
-    return pathOf(this.collection) + queryText([...withValue(query, 'by', this.by), ...this.conversion]);
+  get merges() {
+    return this.query.some(([name, value]) => name === 'existing' && value === 'merge');
   }
 
-  /** @param {Source} source @param {import('../shared/declarations.js').Declarations} declared as in the preview
-   * @param {AbortSignal} cancel ends it after the batch that is on its way
-   * @param {AbortSignal} closing ends it at once */
-  async take(source, { isSerial, revision = 0 }, cancel, closing) {
-    const { progress, orphans } = this;
-    this.source = source;
-    this.idCopies.field = source.idCopyField;
-    this.fieldsSince = revision;
-    if (isSerial && !this.key) await this.ids.reserve(this.collection, source, this.imported.newTest(), cancel);
-    try {
-      const documents = source.documents(cancel, (share) => (progress.share = share));
-      await this.sendAll(documents, (item) => this.prepare(item, closing), cancel, closing);
-      // A document with several references may need several rounds.
-      for (let before = Infinity; orphans.waiting.length < before && !cancel.aborted; ) {
-        before = orphans.waiting.length;
-        await this.sendAll([orphans.take()], () => true, cancel, closing);
+  get hasKey() {
+    return this.query.some(([name]) => name === 'by');
+  }
+
+  // ---- Making the body ----
+
+  /** @param {AbortSignal} signal @param {(share: number) => void} onProgress */
+  async read(signal, onProgress) {
+    const isStored = this.imported.newTest();
+    let last = 0;
+    for await (const items of this.source.documents(signal, onProgress)) {
+      signal.throwIfAborted();
+      for (const item of items) {
+        this.body.add(`${'\n'.repeat(item.number - last - 1)}${this.lineOf(item, isStored)}\n`);
+        this.rows.add(`${JSON.stringify([item.number, item.source])}\n`);
+        last = item.number;
       }
-    } finally {
-      for (const { item, why } of orphans.waiting.sort((a, b) => a.item.number - b.item.number)) this.fail(item, why);
+      this.counts.read += items.length;
     }
+    this.counts.failed = this.failures.size;
   }
 
-  /** @param {AsyncIterable<Item[]> | Item[][]} documents
-   * @param {(item: Item) => boolean | Promise<boolean>} prepare false skips it
-   * @param {AbortSignal} cancel @param {AbortSignal} closing */
-  async sendAll(documents, prepare, cancel, closing) {
-    /** @type {Item[]} */
-    let batch = [];
-    let length = 0;
-    let sending = Promise.resolve(); // the batch before, while the next one is read
-    const send = async () => {
-      await sending;
-      this.onProgress(this.progress);
-      sending = this.send(batch, cancel, closing);
-      sending.catch(() => {}); // told when it is waited for
-      [batch, length] = [[], 0];
-    };
+  /** Returns '' for a row that is not to be sent. @param {Item} item @param {(hash: number) => boolean} isStored */
+  lineOf(item, isStored) {
+    let text, id;
     try {
-      for await (const items of documents) {
-        for (const item of items) {
-          if (cancel.aborted) return;
-          const isReady = prepare(item);
-          if (isReady !== true && !(await isReady)) continue;
-          batch.push(item);
-          length += item.text.length;
-          if (batch.length >= BATCH || length >= BATCH_TEXT) await send();
-        }
-      }
-      if (!cancel.aborted) await send();
-    } finally {
-      await sending;
-    }
-  }
-
-  /** Gives it its id, or checks its key. False: it is not to be sent.
-   * @param {Item} item @param {AbortSignal} signal */
-  prepare(item, signal) {
-    this.progress.read++;
-    if (this.isSkipped(item)) return this.skip(item, signal);
-    if (item.refused) {
-      this.fail(item, item.refused);
-      return false;
-    }
-    try {
-      item.text = this.source?.documentOf(item) ?? item.text;
-      if (!this.key) this.ids.complete(item, () => this.imported.takeUnsureId(item));
-      const repeated = this.key?.findRepeated(item, signal);
-      return !repeated || repeated.then((earlier) => this.refuseRepeated(item, earlier));
+      text = this.source.documentOf(item);
+      id = givenId(text);
     } catch (error) {
-      this.fail(
-        item,
-        error instanceof Mistake ? `${error.message}, at character ${error.offset + 1}` : String(error),
-      );
-      return false;
+      const why = error instanceof Mistake ? `${error.message}, at character ${error.offset + 1}` : String(error);
+      this.failures.set(item.number, why);
+      return '';
     }
-  }
 
-  /** A later row with the same key must be refused, as it was in the earlier run.
-   * @param {Item} item @param {AbortSignal} signal */
-  skip(item, signal) {
-    this.progress.skipped++;
-    if (!this.key || item.refused) return false;
-    item.text = this.source?.documentOf(item) ?? item.text;
-    return this.key.findRepeated(item, signal)?.then(() => false) ?? false;
-  }
-
-  /** Returns true if the key is new after all. @param {Item} item @param {number | undefined} earlier */
-  refuseRepeated(item, earlier) {
-    if (earlier !== undefined) this.fail(item, `${this.source?.unit} ${earlier} has the same key`);
-    return earlier === undefined;
-  }
-
-  /** @param {Item} item @param {string} why */
-  fail(item, why) {
-    const { progress, source } = this;
-    progress.failed++;
-    if (item.isUnsure) this.imported.addUnsure(item);
-    if (progress.faults.length < FAULTS_MAX) progress.faults.push(`${source?.unit} ${item.number}: ${why}`);
-    if (this.refused.length === 0) this.refused.push(source?.refusalHead() ?? '');
-    this.refused.push(source?.refusal(item.source, why) ?? '');
-    if (this.refused.length > REFUSED_PARTS) this.refused = [new Blob(this.refused)]; // which need not be in memory
-  }
-
-  /** @param {Item[]} items @param {AbortSignal} cancel @param {AbortSignal} closing */
-  async send(items, cancel, closing) {
-    let rest = items;
-    try {
-      for (let turn = 1; rest.length > 0; turn++) {
-        const node = here();
-        const answers = await this.post(rest, closing).catch((error) => {
-          const isFinal = turn === TRIES || isRefusal(error) || hasCode(error, 'invalid_parameter');
-          if (closing.aborted || cancel.aborted || isFinal) throw error;
-          return undefined;
-        });
-        if (!answers || here() !== node || answers.some(({ status }) => status === OUTCOME_UNKNOWN)) {
-          this.undo.change.isUnsure = true;
-          for (const item of rest) item.isUnsure = true;
-        }
-        if (answers) rest = await this.note(rest, answers, turn === TRIES || cancel.aborted);
-        if (rest.length > 0) await pause(PAUSE_MS);
+    if (id === null && !this.hasKey) {
+      const hash = hashOf(item.source);
+      if (isStored(hash)) {
+        this.counts.skipped++;
+        return '';
       }
+      this.newRows[item.number] = hash;
+    } else if (Number.isSafeInteger(Number(id))) this.greatestId = Math.max(this.greatestId, Number(id));
+
+    if (item.refused) this.failures.set(item.number, item.refused);
+    return item.refused ? '' : text;
+  }
+
+  // ---- Sending it ----
+
+  /** Finds out what the import would do. @param {AbortSignal} signal @param {(share: number) => void} onProgress */
+  async foretell(signal, onProgress) {
+    await this.send([...this.query, ['dry_run', 'true']], { signal, send: uploadWith(onProgress) });
+  }
+
+  /** After an error, another call continues the import.
+   * @param {AbortSignal} signal @param {(share: number) => void} onProgress */
+  async store(signal, onProgress) {
+    const { collection, greatestId, undo: { change } } = this;
+    const hasNewRows = this.newRows.length > 0;
+    // The node numbers rows as they come, so it might take an id that a later row gives.
+    if (this.declared.isSerial && hasNewRows && greatestId > 0)
+      await write('POST', `${pathOf(collection)}/ids/next?count=0&after=${greatestId}`);
+
+    const request = { signal, send: uploadWith(onProgress), change, headers: { 'Idempotency-Key': this.key } };
+    try {
+      const { revision } = await this.send(this.query, request);
+      if (revision && !change.number) Object.assign(change, { number: revision, time: new Date() });
+      this.isInterrupted = false;
     } catch (error) {
-      if (mayHaveHappened(error)) this.undo.change.isUnsure = true;
-      for (const item of rest) this.imported.addUnsure(item);
+      // Only a node's own refusal of the first attempt shows that nothing was stored.
+      const isRefused = error instanceof Problem && error.code !== '' && error.status < 500;
+      this.isInterrupted ||= !isRefused || change.isUnsure === true;
+      change.isUnsure ||= this.isInterrupted;
       throw error;
     }
+
+    this.newRows.forEach((hash, number) => this.failures.has(number) || this.imported.add(hash));
+    if (hasNewRows && this.counts.created > 0) await this.imported.noteNewest(collection);
   }
 
-  /** @param {Item[]} items @param {AbortSignal} signal @returns {Promise<any[]>} */
-  async post(items, signal) {
-    if (this.existing === 'merge') await this.idCopies.removeFromStored(items, signal);
-    const { change } = this.undo;
-    // A response that begins with a rejected line names no number. The revision of any stored document is one too.
-    const headers = { 'Content-Type': 'application/x-ndjson', ...(change.number && { Prefer: 'return=minimal' }) };
-    const body = new Blob([items.map(({ text }) => text).join('\n')]); // which takes less time than a text
-    const request = { method: 'POST', headers, body, signal, change, attemptId: change.id };
-    const response = await ask(this.path, { ...request, fieldsSince: this.fieldsSince });
-    this.fieldsSince ||= Number(response.headers.get('Coracle-Revision'));
-    const answers = (await response.text())
-      .trim()
-      .split('\n')
-      .map((line) => JSON.parse(line));
-    if (!answers.at(-1)?.summary) throw new Error('The node\'s response to the import was cut off');
-    const written = answers.find(({ revision, unchanged }) => revision && !unchanged);
-    if (written && !change.number) Object.assign(change, { number: written.revision, time: new Date() });
-    return answers.filter(({ status, summary }) => summary || status >= 300);
-  }
-
-  /** @param {Item} item @param {string} id
-   * @param {boolean | undefined} equal the node's comparison, if the schema has completed the document */
-  async isStored(item, id, equal) {
-    return equal ?? (await stored(this.collection, id))?.text === item.text;
-  }
-
-  /** Counts what became of the documents. @param {Item[]} items @param {any[]} answers @param {boolean} isEnd
-   * @returns {Promise<Item[]>} those that the cluster could not take now */
-  async note(items, answers, isEnd) {
-    const { created, replaced, unchanged = 0, warnings = [] } = answers.pop().summary;
-    if (this.warnings.length === 0) this.warnings = warnings;
-    this.progress.created += created;
-    this.progress.replaced += replaced;
-    this.progress.unchanged += unchanged;
-    const again = [];
-    const done = new Set(items);
-    for (const answer of answers) {
-      const { line, status, code, id, equal } = answer;
-      const item = items[line - 1];
-      done.delete(item);
-      const detail = this.idCopies.detailOf(item, answer);
-      const exists = code === 'document_exists' && !this.key;
-      if ((status === 503 || status === OUTCOME_UNKNOWN) && !isEnd) again.push(item);
-      else if (!isEnd && this.idCopies.removeFromRefused(item, answer)) again.push(item);
-      else if (exists && item.isUnsure && (await this.isStored(item, id, equal))) {
-        this.progress.created++;
-        done.add(item);
-      } else if (!this.orphans.keep(item, answer)) this.fail(item, exists ? `${id} exists already` : detail);
+  /** Repeats the request until its summary arrives, and returns that. @param {Pairs} query @param {Asking} request */
+  async send(query, request) {
+    const path = pathOf(this.collection) + queryText(query);
+    const headers = { ...request.headers, 'Content-Type': 'application/x-ndjson', Prefer: 'return=minimal' };
+    const whole = { ...request, method: 'POST', headers, body: this.body.blob, fieldsSince: this.declared.revision };
+    for (let turn = 1; ; turn++) {
+      try {
+        const summary = await this.readResults(await ask(path, whole));
+        const { created, replaced, unchanged, failed, warnings = [] } = summary;
+        Object.assign(this.counts, { created, replaced, unchanged, failed: this.counts.failed + failed });
+        this.warnings = warnings;
+        await this.collectRefused();
+        return summary;
+      } catch (error) {
+        request.signal?.throwIfAborted();
+        if (!isTemporary(error) || turn === TRIES) throw error;
+        if (request.change) request.change.isUnsure = true;
+      }
+      await pause(PAUSE_MS);
     }
-    for (const item of done) this.imported.add(item);
-    return again;
+  }
+
+  /** Notes the failed lines, and returns the summary. A retry repeats some results. @param {Response} response */
+  async readResults(response) {
+    // A response that breaks off may end within a line, and a proxy's page has no results.
+    const lines = (await response.text()).split('\n').slice(0, -1);
+    for (const json of lines.filter((one) => one.startsWith('{"'))) {
+      const { summary, line, status, code, id, detail } = JSON.parse(json);
+      if (summary) return summary;
+      const exists = code === 'document_exists' && !this.hasKey;
+      if (line && status >= 300) this.failures.set(line, exists ? `${id} exists already` : detail);
+    }
+    throw new Problem(0, 'The response to the import broke off.');
+  }
+
+  async collectRefused() {
+    const { source, failures, faults, refused } = this;
+    if (failures.size === 0) return;
+    refused.add(source.refusalHead());
+    for await (const json of linesOf(this.rows.blob.stream())) {
+      const [number, row] = JSON.parse(json);
+      const why = failures.get(number);
+      if (why === undefined) continue;
+      if (faults.length < FAULTS_MAX) faults.push(`${source.unit} ${number}: ${why}`);
+      refused.add(source.refusal(row, why));
+    }
   }
 }

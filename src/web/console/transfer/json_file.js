@@ -95,6 +95,7 @@ export class JsonFile {
   constructor(file, required = []) {
     this.file = file;
     this.required = required;
+    this.format = 'json';
     this.unit = 'Document';
     this.encoding = '';
     this.scanned = ''; // the options that `part` depends on
