@@ -4,7 +4,7 @@
 import { referencesTo } from '../relations/children.js';
 import { askReads } from '../relations/names.js';
 import { ActionDialog, VERBATIM } from '../shared/action_dialog.js';
-import { documents, listedSchema, load } from '../shared/collections.js';
+import { documents, listedSchema, reloadCounts } from '../shared/collections.js';
 import { curl } from '../shared/curl.js';
 import { button, fill, make } from '../shared/dom.js';
 import { Fields, labelOf } from '../shared/fields.js';
@@ -53,6 +53,7 @@ function dropRefusal(name, obstacles, dialog) {
 
 /** @param {string} collection @param {number | undefined} count */
 export function openDrop(collection, count) {
+  const path = `${pathOf(collection)}?drop=true`;
   const name = make('input', { ...VERBATIM, required: true });
   const noun = listedSchema(collection)?.table ? 'table' : 'collection';
   const kept = noun === 'table' ? 'The table stays, with its fields and indexes.' : 'Any schema and indexes stay.';
@@ -69,17 +70,17 @@ export function openDrop(collection, count) {
   };
   const dialog = new ActionDialog(`Empty ${collection}`, `Empty ${noun}`, {
     isDanger: true,
-    line: () => curl(here().url + pathOf(collection), { method: 'DELETE' }),
+    line: () => curl(here().url + path, { method: 'DELETE' }),
     act: async () => {
       if (name.value !== collection) throw new Error(`The name does not match. Type ${collection} to confirm.`);
       await outlook.ready;
-      await write('DELETE', pathOf(collection), { change: undo.change }).catch((error) => {
+      await write('DELETE', path, { change: undo.change }).catch((error) => {
         if (hasCode(error, 'still_referenced')) showObstacles();
         throw error;
       });
       dialog.close();
       undo.show(`Emptied ${collection}.`);
-      await load();
+      reloadCounts();
     },
   });
   outlook.update();

@@ -32,7 +32,7 @@ function stepsFor({ text, search, indexes, references }) {
   const steps = [];
   for (const { field } of references)
     steps.push({ kind: 'reference', path: `/references/${encodeURIComponent(field)}` });
-  steps.push({ kind: 'documents', path: '' });
+  steps.push({ kind: 'documents', path: '?drop=true' });
   if (text) steps.push({ kind: 'schema', path: '/schema/current' });
   if (search) steps.push({ kind: 'search', path: '/search/current' });
   for (const { member } of indexes) steps.push({ kind: 'index', path: `/indexes/${encodeURIComponent(member)}` });
