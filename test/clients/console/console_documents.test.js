@@ -221,7 +221,7 @@ test('the order is remembered, 12,50 is no price, and a drop empties the view', 
   await press(page, 'Add');
   await see(page, '12,50 is not a number.');
 
-  await ask(cluster.leader, 'DELETE', '/v1/collections/prices');
+  await ask(cluster.leader, 'DELETE', '/v1/collections/prices?drop=true');
   await see(page, 'This collection has no documents.');
   assert.deepEqual(await menuItems(page), ['Import', 'Export', 'Empty collection', 'Delete collection']);
 });
