@@ -187,6 +187,8 @@ test('the keyboard adds a field with a default to a collection without a schema'
   await use(button(page, 'Description and order').last());
   await use(button(page, 'Move up'));
   await use(button(page, 'Save table'));
+  await see(page, 'This writes it into 1 stored document');
+  await use(button(page, 'Save changes'));
   await heading(page, 'Table');
   assert.deepEqual(await page.locator('.schema-fields th code').allTextContents(), ['status', 'text']);
   assert.equal(await send('GET', '/notes/a'), '{"id":"a","text":"Tar","status":"done"}');
