@@ -160,7 +160,7 @@ test('what is pasted or dropped, and new ids', { timeout: LIMIT_MS }, async (t) 
   await page.getByText('Done. 2 documents read: 1 new, 1 rejected.').waitFor();
   assert.deepEqual(await get('pasted/y'), { id: 'y', n: '"}' });
   const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download rejected documents')]);
-  assert.equal(readFileSync(await download.path(), 'utf8'), '// y exists already\n{"id": "y",  "n": 2}\n');
+  assert.match(readFileSync(await download.path(), 'utf8'), /^\/\/ Line 1 has the same id.*\n\{"id": "y", {2}"n": 2\}\n$/);
 
   await drop(dialog, 'dropped.json', '{"data": [\n {\n  "_id": "x",\n  "n": 1.0}]}');
   await dialog.getByRole('cell', { name: '1.0' }).waitFor();
@@ -181,7 +181,7 @@ for (const [lost, response] of Object.entries(LOSSES)) {
     await loseImport(page, response);
     await press(page.getByRole('dialog'), 'Import');
     await see(page, 'Done. 3 documents read: 2 new, 1 rejected.');
-    await see(page, /^Document 1: .*exists/);
+    await see(page, 'Document 1: The node has rejected it, but the reason was lost');
     assert.equal((await get(`lost-${lost}`)).length, 3);
   });
 }
@@ -254,6 +254,8 @@ test('a large file of which every row is rejected comes to its end', { timeout: 
   await drop(dialog, 'none.ndjson', `{"id":"a#","text":"${'x'.repeat(200)}"}`, 150000);
   await press(dialog, 'Import');
   await see(dialog, 'Done. 150,000 documents read: 0 new, 150,000 rejected.');
+  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download rejected documents')]);
+  assert.equal(readFileSync(await download.path(), 'utf8').match(/^\{/gm).length, 150000);
 });
 
 test('a file is read by the schema, also for a merge and after a lost response', { timeout: LIMIT_MS }, async (t) => {

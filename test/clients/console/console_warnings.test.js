@@ -119,7 +119,7 @@ test('Edit table names the rules and the parts of times that would be lost', OPT
   await see(page, 'Any further digits and their own time zones are lost.');
   assert.deepEqual(await page.locator('.consequences li b').allTextContents(), [
     'Rename at to came', 'Convert the times in came', 'End the serial ids', 'End the reference from guest to guests',
-    'Allow duplicates in code', 'Change the type of home', 'Change the type of seen',
+    'Allow duplicates in code', 'Change the type of home', 'Change the type of seen', 'Give left a default',
   ]);
   assert.equal((await call('GET', 'collections/visits/1')).at, EXACT);
   await press(page, 'Convert and save');

@@ -296,7 +296,7 @@ export class ImportDialog {
   }
 
   /** @param {Importer} importer @param {string} before */
-  report({ counts, merges, failures, faults, warnings }, before) {
+  report({ counts, merges, unknownFailures: unknown, faults, warnings }, before) {
     const { read: count, created, replaced, unchanged, skipped, failed } = counts;
     const parts = [
       `${written(created)} new`,
@@ -306,7 +306,6 @@ export class ImportDialog {
       failed > 0 && `${written(failed)} rejected`,
     ];
     fill(this.state, `${before} ${documents(count)} read: ${parts.filter(Boolean).join(', ')}.`);
-    const unknown = failed - failures.size;
     const loss = `The import was interrupted, so ${written(unknown)} of the rejected rows are unknown.`;
     for (const warning of unknown > 0 ? [loss, ...warnings] : warnings) this.state.append(make('br'), warning);
     fill(this.faults, ...faults.map((fault) => make('li', {}, fault)));

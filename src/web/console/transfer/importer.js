@@ -13,6 +13,10 @@ const TRIES = 10;
 const PAUSE_MS = 500;
 const FAULTS_MAX = 100; // that are shown
 const PART_CHARACTERS = 1 << 20;
+// A browser reads nothing until it has sent the whole body, and a node waits if it has too many unread results.
+const PREFERENCES = 'return=minimal, reasons=10000';
+const UNEXPLAINED = 'The node has rejected it too. Only the first 10,000 rejected rows get a reason.';
+const REASON_LOST = 'The node has rejected it, but the reason was lost with a response.';
 
 /** Collects a text in blobs, which a browser keeps outside the page's memory. */
 class LongText {
@@ -70,7 +74,9 @@ export class Importer {
     /** By number: the hashes of the rows that have neither an id nor a key. @type {number[]} */
     this.newRows = [];
     this.greatestId = 0;
-    /** By number: why a row was rejected. @type {Map<number, string>} */
+    /** By number: why a row is not sent. @type {Map<number, string>} */
+    this.unsent = new Map();
+    /** By number: why the node has rejected a row. @type {Map<number, string>} */
     this.failures = new Map();
 
     /** @type {ImportCounts} */
@@ -97,6 +103,11 @@ export class Importer {
     return { created: earlier.created + counts.created, replaced: earlier.replaced + counts.replaced };
   }
 
+  /** How many rejected rows have had their results in lost responses. */
+  get unknownFailures() {
+    return this.counts.failed - this.unsent.size - this.failures.size;
+  }
+
   get merges() {
     return this.query.some(([name, value]) => name === 'existing' && value === 'merge');
   }
@@ -120,7 +131,6 @@ export class Importer {
       }
       this.counts.read += items.length;
     }
-    this.counts.failed = this.failures.size;
   }
 
   /** Returns '' for a row that is not to be sent. @param {Item} item @param {(hash: number) => boolean} isStored */
@@ -131,21 +141,23 @@ export class Importer {
       id = givenId(text);
     } catch (error) {
       const why = error instanceof Mistake ? `${error.message}, at character ${error.offset + 1}` : String(error);
-      this.failures.set(item.number, why);
+      this.unsent.set(item.number, why);
       return '';
     }
 
-    if (id === null && !this.hasKey) {
-      const hash = hashOf(item.source);
-      if (isStored(hash)) {
-        this.counts.skipped++;
-        return '';
-      }
-      this.newRows[item.number] = hash;
-    } else if (Number.isSafeInteger(Number(id))) this.greatestId = Math.max(this.greatestId, Number(id));
+    const hash = id === null && !this.hasKey ? hashOf(item.source) : undefined;
+    if (hash !== undefined && isStored(hash)) {
+      this.counts.skipped++;
+      return '';
+    }
+    if (item.refused) {
+      this.unsent.set(item.number, item.refused);
+      return '';
+    }
 
-    if (item.refused) this.failures.set(item.number, item.refused);
-    return item.refused ? '' : text;
+    if (hash !== undefined) this.newRows[item.number] = hash;
+    if (Number.isSafeInteger(Number(id))) this.greatestId = Math.max(this.greatestId, Number(id));
+    return text;
   }
 
   // ---- Sending it ----
@@ -184,13 +196,13 @@ export class Importer {
   /** Repeats the request until its summary arrives, and returns that. @param {Pairs} query @param {Asking} request */
   async send(query, request) {
     const path = pathOf(this.collection) + queryText(query);
-    const headers = { ...request.headers, 'Content-Type': 'application/x-ndjson', Prefer: 'return=minimal' };
+    const headers = { ...request.headers, 'Content-Type': 'application/x-ndjson', Prefer: PREFERENCES };
     const whole = { ...request, method: 'POST', headers, body: this.body.blob, fieldsSince: this.declared.revision };
     for (let turn = 1; ; turn++) {
       try {
         const summary = await this.readResults(await ask(path, whole));
         const { created, replaced, unchanged, failed, warnings = [] } = summary;
-        Object.assign(this.counts, { created, replaced, unchanged, failed: this.counts.failed + failed });
+        Object.assign(this.counts, { created, replaced, unchanged, failed: failed + this.unsent.size });
         this.warnings = warnings;
         await this.collectRefused();
         return summary;
@@ -203,26 +215,39 @@ export class Importer {
     }
   }
 
-  /** Notes the failed lines, and returns the summary. A retry repeats some results. @param {Response} response */
+  /** Notes the failed lines, and returns the summary. @param {Response} response */
   async readResults(response) {
     // A response that breaks off may end within a line, and a proxy's page has no results.
-    const lines = (await response.text()).split('\n').slice(0, -1);
-    for (const json of lines.filter((one) => one.startsWith('{"'))) {
-      const { summary, line, status, code, id, detail } = JSON.parse(json);
+    const lines = (await response.text()).split('\n').slice(0, -1).filter((json) => json.startsWith('{"'));
+    let cause = new Problem(0, 'The response to the import broke off.');
+    for (const [n, json] of lines.entries()) {
+      const result = JSON.parse(json);
+      const { resumed, summary, line, status, code, id, detail } = result;
+      if (n === 0) this.takeEarlierAttempts(resumed);
+      for (const number of summary?.unexplained_lines ?? []) this.failures.set(number, UNEXPLAINED);
       if (summary) return summary;
+      if (status >= 500) cause = new Problem(status, detail, result);
       const exists = code === 'document_exists' && !this.hasKey;
-      if (line && status >= 300) this.failures.set(line, exists ? `${id} exists already` : detail);
+      if (status >= 400) this.failures.set(line, exists ? `${id} exists already` : detail);
     }
-    throw new Problem(0, 'The response to the import broke off.');
+    throw cause;
+  }
+
+  /** An attempt answers all lines again that the cluster had not taken, also the one at which the last has stopped. Of
+   * the others, it names the last rejected ones. @param {{lines?: number, failed_lines?: number[]}} [resumed] */
+  takeEarlierAttempts({ lines = 0, failed_lines: failed = [] } = {}) {
+    const { failures } = this;
+    for (const line of failures.keys()) if (line > lines) failures.delete(line);
+    for (const line of failed) if (!failures.has(line)) failures.set(line, REASON_LOST);
   }
 
   async collectRefused() {
-    const { source, failures, faults, refused } = this;
-    if (failures.size === 0) return;
+    const { source, unsent, failures, faults, refused } = this;
+    if (unsent.size + failures.size === 0) return;
     refused.add(source.refusalHead());
     for await (const json of linesOf(this.rows.blob.stream())) {
       const [number, row] = JSON.parse(json);
-      const why = failures.get(number);
+      const why = unsent.get(number) ?? failures.get(number);
       if (why === undefined) continue;
       if (faults.length < FAULTS_MAX) faults.push(`${source.unit} ${number}: ${why}`);
       refused.add(source.refusal(row, why));
