@@ -175,7 +175,7 @@ test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {
   await press(page.getByRole('dialog'), 'Import');
   await page.getByText('5,000 documents read: 4,998 new, 2 rejected.').waitFor();
   await page.getByText(/^Document 3: Expected a value/).waitFor();
-  await page.getByText('Document 4: b0 exists already').waitFor();
+  await page.getByText('Document 4: Line 1 has the same id').waitFor();
   await choose('fleet.json', '[{"n": 1},\n {"id": "b0", "n": 7}]');
   const existing = page.getByLabel('If an id exists already');
   const line = () => page.getByLabel('The same request with curl').last().textContent();

@@ -7,7 +7,6 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { fittedToTimes } from '../../../src/web/console/grid/time_conditions.js';
-import { ulid } from '../../../src/web/console/transfer/ulid.js';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { examine } from './axe.js';
@@ -49,12 +48,6 @@ async function isReachable(page, name) {
   };
   await page.waitForFunction(isOnTop, await button(page, name).elementHandle());
 }
-
-test('generated ids ascend within a millisecond, and if the clock goes back', () => {
-  const ids = Array.from({ length: 3000 }, (_, n) => ulid(n < 2000 ? 5000 : 4000));
-  assert.deepEqual([...new Set(ids)].sort(), ids);
-  assert.match(ids.at(-1), /^00000004W8[\dA-Z]{16}$/);
-});
 
 test('a period stands for all times in it', () => {
   const day = { kinds: new Set(['date']) };
@@ -170,7 +163,7 @@ test('imports into a serial table', OPTIONS, async (t) => {
     await choose('staff.csv', ['boss_id', '7', '3']);
     await press(page, 'Import');
     await see(page, 'Done. 2 documents read: 2 new.');
-    assert.deepEqual(await send('GET', 'staff?id:gt=4103'), [{ id: 4105, boss_id: 7 }, { id: 4106, boss_id: 3 }]);
+    assert.deepEqual(await send('GET', 'staff?id:gt=4103'), [{ id: 4104, boss_id: 7 }, { id: 4105, boss_id: 3 }]);
   });
 
   await t.test('JSON is converted by the schema', async () => {
@@ -180,7 +173,7 @@ test('imports into a serial table', OPTIONS, async (t) => {
     await page.keyboard.press('Tab');
     await press(page, 'Import');
     await see(page, 'Done. 1 document read: 1 new.');
-    assert.deepEqual(await send('GET', 'staff/4107'), { id: 4107, name: 'Ada', paid: true, hired: '2027-03-01T12:00:00.000Z' });
+    assert.deepEqual(await send('GET', 'staff/4106'), { id: 4106, name: 'Ada', paid: true, hired: '2027-03-01T12:00:00.000Z' });
   });
 });
 

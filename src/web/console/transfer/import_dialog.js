@@ -223,6 +223,7 @@ export class ImportDialog {
     };
     this.importer = importer;
     this.faults.hidden = true;
+    fill(this.state);
     this.showButtons();
     try {
       if (!importer.isInterrupted) await importer.read(signal, showing('Read'));
