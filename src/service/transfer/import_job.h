@@ -38,6 +38,8 @@ struct import {
   bool summarizes;                            /* the response ends with a summary */
   enum { NO_FILE, FILE_JSON, FILE_CSV } file; /* by ?file= */
   uint64_t lasts_ms;                          /* of each document, as in struct command */
+  uint64_t reasons_left;                      /* failures that get a result, by Prefer: reasons=N */
+  ARRAY_OF(uint64_t) unexplained;             /* the lines that have failed behind those */
   bool has_begun;                             /* the answer has */
   bool is_over;                               /* this node does not lead any more: no further line is tried */
   struct import_reader reader;

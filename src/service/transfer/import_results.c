@@ -20,6 +20,7 @@ void results_close(struct import *i) {
   for (size_t n = 0; n < i->early.n; n++)
     bytes_close(&((struct early_result *)queue_at(&i->early, n))->result);
   queue_close(&i->early);
+  ARRAY_CLOSE(i->unexplained);
 }
 
 /* With a key, the client may not know the id, so the result has it with its type. */
@@ -91,11 +92,18 @@ static struct bytes *add_early_result(struct import *i, uint64_t line) {
 
 void results_add_final_failure(struct import *i, uint64_t line, struct shown_id id,
                                const struct error *error) {
+  i->failed++;
+  import_progress_note_failure(&i->progress, line);
+
+  /* A browser reads nothing until it has sent the whole body, so too many results would stall it. */
+  if (i->reasons_left == 0) {
+    *ARRAY_PUSH(i->unexplained) = line;
+    return;
+  }
+  i->reasons_left--;
   struct bytes *out = add_early_result(i, line);
   results_append_failure(i, out, line, id, error);
   i->early_bytes += out->n;
-  i->failed++;
-  import_progress_note_failure(&i->progress, line);
 }
 
 void results_add_unwritten(struct import *i, const struct write *write) {
@@ -242,6 +250,15 @@ void results_announce_stop(struct exchange *x, struct import *i, const struct er
   response_write_chunk(&x->response, &text);
 }
 
+static void append_unexplained(const struct import *i, struct bytes *out) {
+  field_name(out, "unexplained_lines");
+  for (size_t n = 0; n < i->unexplained.n; n++) {
+    bytes_append_string(out, n == 0 ? "[" : ",");
+    bytes_append_u64(out, i->unexplained.at[n]);
+  }
+  bytes_append_string(out, "]");
+}
+
 enum api_action results_end_response(struct exchange *x, struct import *i) {
   results_begin_response(x, i);
   if (!i->summarizes) return response_end_stream(&x->response);
@@ -252,6 +269,7 @@ enum api_action results_end_response(struct exchange *x, struct import *i) {
   /* The response of a retry lacks the earlier results. */
   if (i->progress.earlier.lines_n > 0 && import_progress_knows_failures(&i->progress, i->failed))
     import_progress_append_failed_lines(&i->progress, &text);
+  if (i->unexplained.n > 0) append_unexplained(i, &text);
   if (i->prune != NULL) prune_append_summary(i->prune, &text);
   if (i->is_dry_run) field_bool(&text, "dry_run", true);
   if (import_file_reader(i) != NULL) import_csv_append_summary(import_file_reader(i), &text);

@@ -128,7 +128,7 @@ def test_what_changes_of_schemas_refuse(shared_trio):
     for method in ("GET", "HEAD", "DELETE"):
         assert leader.request(method, "/v1/collections/none/schema/current").status == 404
     for method, body in (("PUT", "true"), ("DELETE", None)):
-        assert leader.request(method, SCHEMA, body, {"If-Match": '"1"'}).code == "invalid_precondition"
+        assert leader.request(method, SCHEMA, body, {"If-Match": "1"}).code == "invalid_precondition"
         assert leader.request(method, SCHEMA, body, {"Origin": "https://example.org"}).status == 403
     assert leader.request("PUT", SCHEMA + "?dry_run=true", "false").status == 200
     assert leader.request("PUT", SCHEMA, '{"title":"%s"}' % ("x" * 65536)).code == "invalid_schema"
@@ -148,7 +148,7 @@ def test_what_changes_of_searches_refuse(shared_trio):
     leader, _ = shared_trio.wait_formed()
     assert leader.request("HEAD", "/v1/collections/none/search/current").status == 404
     for method, body in (("PUT", FIELDS), ("DELETE", None)):
-        assert leader.request(method, SEARCH, body, {"If-Match": '"1"'}).code == "invalid_precondition"
+        assert leader.request(method, SEARCH, body, {"If-Match": "1"}).code == "invalid_precondition"
         assert leader.request(method, SEARCH, body, {"Origin": "https://example.org"}).status == 403
     assert leader.request("PUT", SEARCH, '{"language":"%s"}' % ("x" * 1048576)).status == 413
     assert leader.request("PUT", SEARCH, FIELDS, {"Content-Type": "text/plain"}).status == 415
