@@ -38,7 +38,7 @@ struct import {
   bool summarizes;                            /* the response ends with a summary */
   enum { NO_FILE, FILE_JSON, FILE_CSV } file; /* by ?file= */
   uint64_t lasts_ms;                          /* of each document, as in struct command */
-  uint64_t reasons_left;                      /* failures that get a result, by Prefer: reasons=N */
+  size_t reason_bytes_left;                   /* for the results of failures */
   ARRAY_OF(uint64_t) unexplained;             /* the lines that have failed behind those */
   bool has_begun;                             /* the answer has */
   bool is_over;                               /* this node does not lead any more: no further line is tried */
@@ -186,7 +186,7 @@ struct shown_id {
   bool is_number;
 };
 
-void results_init(struct import *);
+void results_init(const struct exchange *, struct import *);
 void results_close(struct import *);
 void results_append_failure(struct import *i, struct bytes *out, uint64_t number, struct shown_id id,
                             const struct error *error);

@@ -7,13 +7,21 @@
 #include "api/outcomes.h"
 #include "tables/document.h"
 
+/* Less than the results that a connection holds back until the end of a body. */
+enum { REASON_BYTES_MAX = 3 * 1024 * 1024 };
+
 struct early_result {
   uint64_t line;
   struct bytes result; /* owned */
 };
 
-void results_init(struct import *i) {
+void results_init(const struct exchange *x, struct import *i) {
   i->early = QUEUE_OF(struct early_result);
+
+  /* Browsers and nginx read no response while they send, so the failures of a large file would stall them. */
+  const bool reads_last =
+      http_request_is_of_proxy(x->request) || slice_is(preference_value(x->request, "reasons"), "first");
+  i->reason_bytes_left = reads_last && i->summarizes && i->file != NO_FILE ? REASON_BYTES_MAX : SIZE_MAX;
 }
 
 void results_close(struct import *i) {
@@ -95,15 +103,14 @@ void results_add_final_failure(struct import *i, uint64_t line, struct shown_id 
   i->failed++;
   import_progress_note_failure(&i->progress, line);
 
-  /* A browser reads nothing until it has sent the whole body, so too many results would stall it. */
-  if (i->reasons_left == 0) {
+  if (i->reason_bytes_left == 0) {
     *ARRAY_PUSH(i->unexplained) = line;
     return;
   }
-  i->reasons_left--;
   struct bytes *out = add_early_result(i, line);
   results_append_failure(i, out, line, id, error);
   i->early_bytes += out->n;
+  i->reason_bytes_left -= smaller_of(out->n, i->reason_bytes_left);
 }
 
 void results_add_unwritten(struct import *i, const struct write *write) {

@@ -80,6 +80,17 @@ static void take_rejection(struct upload *u, struct slice rejection) {
   bytes_close(&why);
 }
 
+static void take_unexplained(struct import_result *result, struct slice summary) {
+  const struct slice reason =
+      slice_of("through a proxy, only the first rejected rows get a reason. Import this "
+               "one again to see it");
+  struct json_cursor lines = elements_of(summary, "unexplained_lines");
+  uint64_t number;
+  for (struct slice line; json_next_element(&lines, &line) && slice_to_u64(line, &number);)
+    *ARRAY_PUSH(result->rejections) =
+        (struct import_rejection){.line = number, .reason_at = keep_reason(result, reason)};
+}
+
 /* A retry answers all lines again that the cluster had not taken, perhaps with another result. Of those that
  * it had, it names the last rejected ones, since their results may have been lost. `resumed` may be null. */
 static void take_earlier_attempts(struct import_result *result, struct slice resumed) {
@@ -136,6 +147,7 @@ static void take_object(struct upload *u, struct slice object) {
 
   const uint64_t status = number_of(object, "status");
   u->has_summary = find_field(object, "summary", &summary);
+  if (u->has_summary) take_unexplained(u->result, summary);
   if (u->has_summary || find_field(object, "interrupted", &summary))
     bytes_append_slice(&u->result->summary, summary);
   /* Such a problem may pass. It has ended the response, unless a dry run foretells it. */

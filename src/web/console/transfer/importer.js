@@ -14,8 +14,8 @@ const PAUSE_MS = 500;
 const FAULTS_MAX = 100; // that are shown
 const PART_CHARACTERS = 1 << 20;
 // A browser reads nothing until it has sent the whole body, and a node waits if it has too many unread results.
-const PREFERENCES = 'return=minimal, reasons=10000';
-const UNEXPLAINED = 'The node has rejected it too. Only the first 10,000 rejected rows get a reason.';
+const PREFERENCES = 'return=minimal, reasons=first';
+const UNEXPLAINED = 'The node has rejected it too. Only the first rejected rows get a reason.';
 const REASON_LOST = 'The node has rejected it, but the reason was lost with a response.';
 
 /** Collects a text in blobs, which a browser keeps outside the page's memory. */
