@@ -19,8 +19,9 @@ from conftest import Client
 from lines import NDJSON, export_lines, results_of
 
 ROWS, SEED = int(os.environ.get("CORACLE_IMPORT_ROWS", "20000")), int(os.environ.get("CORACLE_SEED", "1"))
-FIELDS = {"id": {"type": "string"}, "sku": {"type": "string"}, "part_of": {"type": ["string", "null"]},
-          "price": {"type": "integer", "minimum": 0}, "note": {"type": ["string", "null"]}}
+NULLABLE = {"type": ["string", "null"], "default": None}
+FIELDS = {"id": {"type": "string"}, "sku": {"type": "string"}, "part_of": NULLABLE,
+          "price": {"type": "integer", "minimum": 0}, "note": NULLABLE}
 COUNTS = ("created", "replaced", "unchanged", "failed")
 CONSOLE = Path(__file__).parents[1] / "console/import_file.js"
 
@@ -164,6 +165,10 @@ def declare(node, name, stored):
 
 
 def kill_after(node, name, count):
-    wait_until("so many documents are stored", lambda: int(node.get(
-        f"/v1/collections/{name}?limit=1").header("x-total-count")) >= count, 10 * DEADLINE_S, every_s=0.003)
+    def has_so_many():
+        answer = node.get(f"/v1/collections/{name}?limit=1")
+        assert answer.status == 200, answer.body
+        return int(answer.header("x-total-count")) >= count
+
+    wait_until("so many documents are stored", has_so_many, 10 * DEADLINE_S, every_s=0.003)
     node.kill()
