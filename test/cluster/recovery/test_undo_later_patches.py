@@ -367,6 +367,69 @@ def test_only_the_named_sums_lose_the_mistake(node: Node) -> None:
         assert Database(node).get("items") == [{"id": key, "next": 1002, "cash": {"a b": 11}} for key in ("ada", "bob")]
 
 
+@pytest.mark.parametrize("newer", [plus(20), plus(-20), {"n": 0}, {"n": 100}])
+def test_a_write_and_its_subtraction_cancel_out(node: Node, newer: object) -> None:
+    """Goal: the older mistake then goes without a warning. An undo that has left the newer one in the field, or that
+    was undone itself, cancels nothing."""
+    write(node, "PUT", "items/a", {"n": 100, "status": "sent"})
+    first, second = write(node, "PATCH", ALL, plus(20)), write(node, "PATCH", ALL, newer)
+    write(node, "PATCH", "items/a", plus(5))
+    undo(node, second, SUBTRACT)
+    undo(node, last_number(node), SUBTRACT)
+    if isinstance(newer, dict):
+        assert undo(node, first, SUBTRACT, status=CONFLICT)["later_writes"].keys() == {"a"}
+        assert values(node, "n") == {"a": newer["n"] + 5}
+
+    assert listed(node, second, SUBTRACT) == {} and values(node, "n") == {"a": 125}
+    for _ in range(2):
+        shown = run(node.folder, *words(node, first, SUBTRACT, "--yes"), status=0).stdout
+        assert "corrected" not in shown and "Warning" not in shown and values(node, "n") == {"a": 105}, shown
+
+
+def test_a_value_that_an_undo_has_left_still_counts(node: Node) -> None:
+    write(node, "PUT", "items/a", {"n": 100, "status": "sent"})
+    first, second = write(node, "PATCH", ALL, plus(20)), write(node, "PATCH", ALL, PAID | {"n": 0})
+    write(node, "PATCH", "items/a", plus(5))
+    undo(node, second, status=CONFLICT)
+    assert undo(node, first, SUBTRACT, status=CONFLICT) == {"later_writes": {"a": "the field n was changed since"}}
+    assert Database(node).get("items/a") == {"id": "a", "n": 5, "status": "sent"}
+
+
+def test_an_increment_that_ran_twice_goes_by_both_numbers(node: Node) -> None:
+    write(node, "PUT", "items/a", {"n": 10})
+    first, second = write(node, "PATCH", ALL, plus(100)), write(node, "PATCH", ALL, plus(100))
+    assert listed(node, second) == {} and listed(node, first) == {} and values(node, "n") == {"a": 10}
+
+
+@pytest.mark.parametrize("options", [[], ["--split-transactions"]])
+def test_no_advice_splits_a_corrected_transaction(node: Node, options: list[str]) -> None:
+    def book(amount: int) -> int:
+        return transact(node, {"method": "patch", "path": "items/a", "body": plus(amount)},
+                        {"method": "put", "path": f"journal/{amount}", "body": {}})
+
+    write(node, "PUT", "items/a", {"n": 100})
+    mistake, _ = book(50), book(-50)
+    shown = run(node.folder, *words(node, mistake, SUBTRACT, "--dry-run", *options), status=0).stdout
+    assert "its whole transaction may be corrected already" in shown and "--where" not in shown, shown
+
+
+def test_the_offered_command_drops_a_misspelt_field(node: Node) -> None:
+    write(node, "PUT", "items/a", {"n": 1})
+    mistake = write(node, "PATCH", ALL, plus(100))
+    write(node, "PATCH", ALL, plus(1))
+    shown = run(node.folder, *words(node, mistake, "--subtract=nn", "--yes"), status=CONFLICT).stdout
+    assert f"coracle undo {mistake} --subtract n " in shown, shown
+
+
+def test_the_reason_tells_that_a_new_document_is_gone_too(node: Node) -> None:
+    write(node, "PUT", "items/a", PAID)
+    mistake = write(node, "DELETE", "items?drop=true")
+    write(node, "PUT", "items/a", {})
+    assert undo(node, mistake, status=CONFLICT)["later_writes"] == {"a": "it was created again since"}
+    write(node, "DELETE", "items/a")
+    assert undo(node, mistake, status=CONFLICT)["later_writes"] == {"a": "it was created again since, and then deleted"}
+
+
 @pytest.mark.parametrize("options, status, n", [([], CONFLICT, 111), ([SUBTRACT], 0, 11)])
 def test_the_first_increment_may_come_after_the_count(node: Node, options: list[str], status: int, n: int) -> None:
     write(node, "PUT", "items/a", {"n": 10})

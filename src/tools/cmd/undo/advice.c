@@ -167,7 +167,9 @@ bool undo_append_offered_command(const struct undo *undo, enum undo_offer offer,
   if (offer == UNDO_OFFER_REPEATED) {
     rules.revert_repeated = true;
   } else {
-    if (rules.subtract != NULL) bytes_printf(&sums, "%s,", rules.subtract);
+    /* The user's other names have had no effect, and may be misspelt. */
+    bytes_append_slice(&sums, slice_of_bytes(&undo->named_sums));
+    if (sums.n > 0) bytes_append_string(&sums, ",");
     bytes_append_slice(&sums, slice_of_bytes(&undo->unnamed_sums));
     rules.subtract = bytes_text(&sums);
   }

@@ -358,6 +358,7 @@ static void set_rules(struct undo *undo, const struct mistake *mistake, struct e
     undo->rules.delete_new = !undo->options->keep_new;
   else
     undo->rules.split_transactions = true;
+  undo->rules.named_sums = &undo->named_sums;
   undo->rules.unnamed_sums = &undo->unnamed_sums;
   if (mistake->filter == NULL) return;
   *where = (struct evaluator){.query = mistake->filter, .checks_ambiguities = true};
@@ -376,6 +377,7 @@ static void close_undo(struct undo *undo) {
   undo_report_close(&undo->report);
   close_count(undo);
   bytes_close(&undo->ambiguity);
+  bytes_close(&undo->named_sums);
   bytes_close(&undo->unnamed_sums);
   bytes_close(&undo->first_changes);
 }

@@ -232,7 +232,7 @@ static enum outcome plan_documents(struct undo *undo, struct past *past) {
 void undo_close_plan(struct undo *undo) {
   undo_plan_close(&undo->plan);
   undo->plan = (struct undo_plan){0};
-  undo->in_parts_n = undo->unnamed_sums.n = 0;
+  undo->in_parts_n = undo->named_sums.n = undo->unnamed_sums.n = 0;
   undo_range_close(&undo->range);
   past_documents_close(&undo->then);
   past_documents_close(&undo->now);

@@ -134,12 +134,16 @@ static bool list_has_path(struct slice list, struct slice path) {
   return false;
 }
 
+static void list_add_path(struct bytes *paths, struct slice path) {
+  if (paths == NULL || list_has_path(slice_of_bytes(paths), path)) return;
+  if (paths->n > 0) bytes_append_string(paths, ",");
+  bytes_append_slice(paths, path);
+}
+
 /* Adds a field to the command that the undo offers. If that is full, its run offers the further fields. */
 static void offer_subtraction(struct bytes *paths, struct slice path) {
   enum { PATHS_BYTES = 1000 };
-  if (paths == NULL || paths->n > PATHS_BYTES || list_has_path(slice_of_bytes(paths), path)) return;
-  if (paths->n > 0) bytes_append_string(paths, ",");
-  bytes_append_slice(paths, path);
+  if (paths != NULL && paths->n <= PATHS_BYTES) list_add_path(paths, path);
 }
 
 enum settling { SETTLE_REPEATED, SETTLE_ALL };
@@ -156,6 +160,9 @@ static struct slice settle_sum(struct settlement *settlement, const struct later
                                const struct field_versions *field) {
   const struct undo_rules *rules = settlement->rules;
   struct undo_document *document = settlement->document;
+  const bool is_named = rules->subtract != NULL && list_has_path(slice_of(rules->subtract), field->path);
+  if (is_named) list_add_path(rules->named_sums, field->path);
+
   const bool are_numbers = sum_is_number(field->wanted) && sum_is_number(field->new);
   if (are_numbers && !later_field_allows(sum, field->wanted)) {
     add_field_conflict(document, field->path,
@@ -164,8 +171,9 @@ static struct slice settle_sum(struct settlement *settlement, const struct later
   }
 
   /* Only the user knows whether it is a balance, or a counter that must never go back. */
-  document->may_be_corrected |= sum->may_be_corrected;
-  if (rules->subtract == NULL || !list_has_path(slice_of(rules->subtract), field->path)) {
+  document->may_be_corrected |=
+      sum->may_be_corrected || (sum->has_undone_correction && !later_field_is_cancelled(sum));
+  if (!is_named) {
     add_field_conflict(document, field->path, " was incremented since (see --subtract)");
     offer_subtraction(rules->unnamed_sums, field->path);
     return field->new;
@@ -188,6 +196,12 @@ static struct slice settle_field(void *argument, const struct field_versions *fi
   const struct later_field *later = later_fields_find(document->later, field->pointer);
   if (later == NULL) return field->wanted;
   if (fields_are_equal(field->wanted, field->new)) return field->new;
+
+  /* An undo has named a write that set the field, but has not taken it out. So that write wins. */
+  if (later->has_undone_set && !later_field_is_cancelled(later)) {
+    add_field_conflict(document, field->path, " was changed since");
+    return field->new;
+  }
 
   /* One write may have set the value to which another has added. No option takes that back. */
   if (later->is_repeated && later->is_incremented) {
@@ -288,6 +302,14 @@ static void keep_deletion(const struct later_write *write) {
   const bool had_mistake = !slice_equal(wanted.body, old.body) || !had_wanted_deadline;
   if (!is_expiry && wanted.body.at != NULL && had_mistake && !document->is_only_filled)
     add_document_conflict(document, "it was deleted since");
+
+  /* The reason so far tells of a new document with this id, which is now gone too. */
+  if (document->is_id_reused) {
+    free(document->conflict);
+    document->conflict = NULL;
+    add_document_conflict(document, is_expiry ? "it was created again since, and has then expired"
+                                              : "it was created again since, and then deleted");
+  }
   set_wanted(document, NULL);
 }
 
@@ -330,23 +352,37 @@ static struct slice choose_beside_undo(struct later_write *write, const struct f
 }
 
 /* Adds a later increment to the field's wanted value, in write->sum. Returns false if the increment would
- * have failed without the mistake. */
+ * have failed without the mistake. `increment` is NULL for a write that has set the field, and that an undo
+ * names. It counts as an increment until settle_field() knows whether that undo has cancelled it. */
 static bool add_increment(struct later_write *write, const struct field_versions *field,
                           const struct noted_field *increment) {
-  const struct slice wanted = field->wanted.at != NULL ? field->wanted : increment->from;
-  const struct slice old = field->old.at != NULL ? field->old : increment->from;
+  const struct slice from = increment != NULL ? increment->from : (struct slice){0};
+  const struct slice wanted = field->wanted.at != NULL ? field->wanted : from;
+  const struct slice old = field->old.at != NULL ? field->old : from;
   struct bytes amount = {0};
   write->sum.n = 0;
-  const bool is_added = sum_is_number(wanted) && sum_append_difference(old, field->new, &amount) &&
-                        json_numbers_add(wanted, slice_of_bytes(&amount), &write->sum);
+  bool is_added = sum_is_number(wanted) && sum_append_difference(old, field->new, &amount) &&
+                  json_numbers_add(wanted, slice_of_bytes(&amount), &write->sum);
+
+  /* An undo that comes before all undone writes has taken back something older than the mistake. */
+  struct later_field *sum = is_added ? later_fields_add(&write->document->later, field->pointer) : NULL;
+  const bool is_undone = write->step->intent.is_taken_back, is_undo = is_by_undo(write->step->author);
+  if (is_added && (is_undone || (is_undo && sum->undone.n > 0)))
+    is_added = later_field_add_undone(sum, slice_of_bytes(&amount));
   bytes_close(&amount);
   if (!is_added) return false;
 
-  struct later_field *sum = later_fields_add(&write->document->later, field->pointer);
   sum->is_incremented = true;
-  later_field_narrow(sum, increment->min, increment->max);
-  /* The wanted value has had all other increments too, so only the opposite of the mistake leads to it. */
-  sum->may_be_corrected |= fields_are_equal(wanted, field->new);
+  if (increment != NULL)
+    later_field_narrow(sum, increment->min, increment->max);
+  else
+    sum->has_undone_set = true;
+
+  /* The wanted value has had all other increments too, so only the opposite of the mistake leads to it. An
+   * undo that gets here has taken back another write, which may have had the same amount. */
+  const bool is_correction = !is_undo && fields_are_equal(wanted, field->new);
+  sum->has_undone_correction |= is_correction && is_undone;
+  sum->may_be_corrected |= is_correction && !is_undone;
   return true;
 }
 
@@ -380,7 +416,10 @@ static struct slice choose_after_write(void *argument, const struct field_versio
   }
 
   if (fields_are_equal(field->wanted, field->old)) return field->new; /* the mistake is not in this field */
-  if (use == FIELD_INCREMENTED && add_increment(write, field, &increment))
+  const bool is_undone_set =
+      use == FIELD_SET && is_changed && write->step->intent.is_taken_back && !is_by_undo(write->step->author);
+  if ((use == FIELD_INCREMENTED || is_undone_set) &&
+      add_increment(write, field, is_undone_set ? NULL : &increment))
     return fields_are_equal(slice_of_bytes(&write->sum), field->new) ? field->new
                                                                      : slice_of_bytes(&write->sum);
   if (!is_changed) {

@@ -35,14 +35,15 @@ struct undo_document {
   enum undo_author first_author;
   uint8_t writes_n; /* it stops at 2 */
   bool has_later_write;
-  bool keeps_repeated;   /* a field stays for lack of --revert-repeated */
-  bool may_be_corrected; /* as in struct later_field, for a sum that still has the mistake in it */
-  bool is_patched;       /* it has had a patch that is_own */
-  bool is_only_filled;   /* the mistake's only writes of it are fillings */
-  bool is_id_reused;     /* a client has created it again with other content */
-  bool is_current_copy;  /* `current` is not the record of the replay's store */
-  bool is_all_in_bulk;   /* only bulk changes of the range have written it, and those take no lock */
-  bool omits_defaults;   /* as in struct undo_write */
+  bool is_in_transaction; /* a transaction of the mistake has written it, even one that the user splits */
+  bool keeps_repeated;    /* a field stays for lack of --revert-repeated */
+  bool may_be_corrected;  /* as in struct later_field, for a sum that still has the mistake in it */
+  bool is_patched;        /* it has had a patch that is_own */
+  bool is_only_filled;    /* the mistake's only writes of it are fillings */
+  bool is_id_reused;      /* a client has created it again with other content */
+  bool is_current_copy;   /* `current` is not the record of the replay's store */
+  bool is_all_in_bulk;    /* only bulk changes of the range have written it, and those take no lock */
+  bool omits_defaults;    /* as in struct undo_write */
 };
 
 /* Takes the mistake's first write of a document. The undo wants the version before it. */

@@ -49,6 +49,9 @@ void later_fields_add_copy(struct later_fields **owner, const struct later_field
   copy->is_repeated = original->is_repeated;
   copy->is_incremented = original->is_incremented;
   copy->may_be_corrected = original->may_be_corrected;
+  bytes_append_slice(&copy->undone, slice_of_bytes(&original->undone));
+  copy->has_undone_set = original->has_undone_set;
+  copy->has_undone_correction = original->has_undone_correction;
 }
 
 void later_fields_free(struct later_fields *fields) {
@@ -57,6 +60,7 @@ void later_fields_free(struct later_fields *fields) {
     bytes_close(&fields->all.at[i].pointer);
     bytes_close(&fields->all.at[i].min);
     bytes_close(&fields->all.at[i].max);
+    bytes_close(&fields->all.at[i].undone);
   }
   ARRAY_CLOSE(fields->all);
   free(fields);
@@ -65,6 +69,22 @@ void later_fields_free(struct later_fields *fields) {
 bool later_field_allows(const struct later_field *field, struct slice number) {
   return (field->min.n == 0 || json_numbers_compare(number, slice_of_bytes(&field->min)) >= 0) &&
          (field->max.n == 0 || json_numbers_compare(number, slice_of_bytes(&field->max)) <= 0);
+}
+
+bool later_field_add_undone(struct later_field *field, struct slice amount) {
+  struct bytes total = {0};
+  const bool is_added =
+      json_numbers_add(field->undone.n > 0 ? slice_of_bytes(&field->undone) : slice_of("0"), amount, &total);
+  if (is_added) {
+    field->undone.n = 0;
+    bytes_append_slice(&field->undone, slice_of_bytes(&total));
+  }
+  bytes_close(&total);
+  return is_added;
+}
+
+bool later_field_is_cancelled(const struct later_field *field) {
+  return field->undone.n == 0 || json_numbers_equal(slice_of_bytes(&field->undone), slice_of("0"));
 }
 
 bool sum_is_number(struct slice value) {

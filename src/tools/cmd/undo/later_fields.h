@@ -2,7 +2,10 @@
  * incremented them. The undo changes such a field only if an option names it.
  *
  * A *sum* is a field that was only incremented. The undo takes the mistake out of it with an increment of its
- * own, so other clients may go on adding to it. Numbers are exact decimals. */
+ * own, so other clients may go on adding to it. Numbers are exact decimals.
+ *
+ * A later write and its undo cancel out in a sum if their amounts add up to 0, even if that write has set the
+ * field. An undo's name for a write does not prove that, since it may have run without --subtract. */
 #ifndef CORACLE_CMD_UNDO_LATER_FIELDS_H
 #define CORACLE_CMD_UNDO_LATER_FIELDS_H
 
@@ -12,9 +15,11 @@
 struct later_field {
   struct bytes pointer;  /* to the field; owned */
   struct bytes min, max; /* the narrowest limits of its increments, or empty; owned */
+  struct bytes undone;   /* the total of the writes that undos name, and of those undos; or empty; owned */
   bool is_repeated;      /* a write may have set it to the value that it had */
   bool is_incremented;
   bool may_be_corrected; /* one of the increments was the opposite of the mistake's amount */
+  bool has_undone_set, has_undone_correction; /* among the writes in `undone` */
 };
 
 struct later_fields {
@@ -32,6 +37,10 @@ void later_fields_free(struct later_fields *);
 /* A limit may be empty. */
 void later_field_narrow(struct later_field *, struct slice min, struct slice max);
 bool later_field_allows(const struct later_field *, struct slice number);
+/* Adds to `undone`. Returns false if the result is no number that an increment accepts. */
+bool later_field_add_undone(struct later_field *, struct slice amount);
+/* Returns true if the undos have taken all those writes out of the field. */
+bool later_field_is_cancelled(const struct later_field *);
 
 /* Returns false for a missing value too. */
 bool sum_is_number(struct slice value);

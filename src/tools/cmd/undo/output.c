@@ -262,10 +262,11 @@ static void append_neighbours(const struct undo *undo, struct bytes *out) {
 static void append_remarks(const struct undo *undo, struct bytes *out) {
   const size_t corrected_n = undo->plan.lists[UNDO_MAYBE_CORRECTED].n;
   if (corrected_n > 0)
-    bytes_printf(out,
-                 "Warning: --subtract may correct %s document%s a second time. To leave them out, add "
-                 "--where id:notIn=ID,ID.\n",
-                 GROUPED(corrected_n), corrected_n == 1 ? "" : "s");
+    bytes_printf(out, "Warning: --subtract may correct %s document%s a second time. %s\n",
+                 GROUPED(corrected_n), corrected_n == 1 ? "" : "s",
+                 undo->plan.has_transactions
+                     ? "Check all documents of each transaction, and undo it whole or not at all."
+                     : "To leave them out, add --where id:notIn=ID,ID.");
   if (replaces_timestamps(undo))
     bytes_append_string(out, "This replaces the table's \"updated\" timestamps with the current time. "
                              "--keep-timestamps keeps them.\n");

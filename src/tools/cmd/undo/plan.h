@@ -20,6 +20,7 @@ struct undo_rules {
       revert_repeated;
   const char *subtract;          /* the paths of fields, with commas between them; or NULL */
   struct bytes *unnamed_sums;    /* likewise: it gets those that stay for lack of `subtract`; or NULL */
+  struct bytes *named_sums;      /* likewise: it gets those of `subtract` that have the mistake; or NULL */
   struct evaluator *where;       /* NULL selects all documents */
   struct bytes *ambiguity;       /* with `where`: it gets the reason if a document matches by accident */
   uint8_t seed[JSON_SEED_BYTES]; /* random, for json_check() */
@@ -143,6 +144,7 @@ struct undo_plan {
   size_t grouped_n; /* the number of writes that have a group; they come first in `order` */
   struct undo_notes lists[UNDO_LISTS_N];
   uint64_t split_revision; /* a transaction of which the user's choices take back only a part, or 0 */
+  bool has_transactions;   /* the mistake has some, so --where might split one */
   bool omits_defaults;     /* one of the writes does */
   uint64_t repeated_n;     /* the documents with a field that stays for lack of --revert-repeated */
   uint64_t counts[UNDO_ACTIONS_N];

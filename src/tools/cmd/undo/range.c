@@ -255,8 +255,10 @@ static void follow_mistake(struct undo_range *range, struct undo_document *docum
   /* A transaction is taken back whole, unless the user allows otherwise. If it also writes outside the chosen
    * collection or document, the plan will warn of that. */
   if (change->is_partial) document->partial_revision = change->revision;
-  if (past_is_atomic(change->origin.kind) && change->operations_n > 1 && !range->rules->split_transactions)
-    join_transaction(range, document, change->revision);
+  if (past_is_atomic(change->origin.kind) && change->operations_n > 1) {
+    document->is_in_transaction = true;
+    if (!range->rules->split_transactions) join_transaction(range, document, change->revision);
+  }
 
   /* A document that the mistake has created has no old values. */
   if (document->is_selected && document->wanted.body.at != NULL)
@@ -517,9 +519,13 @@ static void plan_document(struct undo_plan *plan, struct transaction *root,
   const struct undo_name name = document->name;
   if (document->is_id_reused && document->current != NULL) *ARRAY_PUSH(plan->reused_ids) = name;
   if (document->keeps_repeated) plan->repeated_n++;
-  if (document->may_be_corrected)
-    undo_plan_note(plan, UNDO_MAYBE_CORRECTED,
-                   (struct undo_note){name, "a later increment cancels the mistake's amount"});
+  if (document->is_in_transaction) plan->has_transactions = true;
+  if (document->may_be_corrected) {
+    const char *reason = document->is_in_transaction ? "a later increment cancels the mistake's amount, so "
+                                                       "its whole transaction may be corrected already"
+                                                     : "a later increment cancels the mistake's amount";
+    undo_plan_note(plan, UNDO_MAYBE_CORRECTED, (struct undo_note){name, reason});
+  }
 
   /* A conflict with a later write is listed and counted. The document's other fields are still reverted, so
    * it counts a second time, unless nothing else is left or it belongs to a transaction. */
