@@ -399,12 +399,13 @@ function waitingChildren(lines) {
     result?.code === 'reference_missing' && result.reference.to === result.reference.collection;
   if (!lines.some(lacksParent)) return [];
   const stored = new Set();
-  const lastOfId = new Map(lines.map((line) => [String(line.id), line]));
+  const standing = lines.filter((line) => isStored(line) || lacksParent(line));
+  const lastOfId = new Map(standing.map((line) => [String(line.id), line]));
   /** @type {Map<string, ImportLine[]>} */
   const childrenOf = new Map();
   for (const line of lines) {
     if (isStored(line)) stored.add(String(line.id));
-    // A line must not overwrite a later one with its id.
+    // A line must not overwrite a later one with its id, unless that one was refused.
     if (!lacksParent(line) || (line.id !== undefined && lastOfId.get(String(line.id)) !== line)) continue;
     const parent = String(line.result.other_id);
     if (!childrenOf.has(parent)) childrenOf.set(parent, []);
