@@ -401,8 +401,8 @@ bool collection_drop_validate(struct exchange *x) {
     return reject_request(
         x, PROBLEM_INVALID_PARAMETER,
         "Nothing was deleted: the request has neither an id nor a filter. For one document, add its id to "
-        "the "
-        "path. For several, add ?FIELD:eq=VALUE&limit=all. To drop the whole collection, add ?drop=true.");
+        "the path. For several, add ?FIELD:eq=VALUE&limit=all. To drop the whole collection, add "
+        "?drop=true.");
 
   struct route without_guard = *x->route;
   without_guard.parameters++;

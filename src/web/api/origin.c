@@ -196,7 +196,7 @@ bool host_header_is_known(const struct api *api, const struct http_request *requ
   if (is_name_of_this_host(api, authority)) return true;
   const struct slice host = host_name_of_request(request);
   if (host.n == 0) return false;
-  if (is_listed_host(host, slice_of_bytes(&api->allowed_hosts))) return true;
+  if (is_localhost(host) || is_listed_host(host, slice_of_bytes(&api->allowed_hosts))) return true;
   if (api->loopback) return false;
 
   /* A stranger can register none of these names. A final dot would ask the public DNS for a short one. */

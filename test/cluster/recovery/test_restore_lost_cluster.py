@@ -52,6 +52,7 @@ def test_a_restore_refuses_a_cluster_that_would_repeat_revisions(lost, make_clus
         assert REPLACES in refusal and "--as-copy" in refusal
     assert node.get(ACCOUNT).status == 404
 
+    assert "needs --tokens" in command(node, "restore", "--as-copy", tmp_path / "backup", status=2).stderr
     command(node, *restore, "--as-copy")
     assert node.get(ACCOUNT).status == 200
     command(node, "backup", "--tokens", tmp_path / "own")
@@ -70,6 +71,7 @@ def test_the_option_is_harmless_at_a_restart_and_at_a_join(make_cluster):
         node.start()
     leader, _ = cluster.wait_formed()
     assert leader.get(ACCOUNT).revision == revision and leader.put("account", "{}").revision < 100
+    wait_until("each node has warned", lambda: all("has had no effect" in node.log() for node in cluster.nodes))
 
 
 def test_the_new_cluster_is_like_any_other(make_cluster):
@@ -90,6 +92,7 @@ def test_the_new_cluster_is_like_any_other(make_cluster):
     cluster.kill_all()
     leader, followers = cluster.start().wait_formed()
     assert all(node.get(ACCOUNT).revision == revision for node in cluster.nodes)
+    assert not any("has had no effect" in node.log() for node in cluster.nodes)
     wait_until("the undo is done", lambda: command(
         leader, "undo", revision, "--yes", "--data-dir", followers[0].data_dir, status=None).returncode == 0)
     assert leader.get(ACCOUNT).status == 404

@@ -146,6 +146,7 @@ TEST(any_other_port_knows_the_names_that_no_stranger_can_have) {
 
   client_open_with(&c, LEADER, (struct api_options){.loopback = true, .allowed_hosts = "db.example.org"});
   assert_host(&c, "db.example.org", true);
+  assert_host(&c, "localhost.", true);
   assert_host(&c, "db1", false);
   client_close(&c);
 }
