@@ -46,7 +46,7 @@ TEST(all_know_who_has_a_certificate) {
 /* ---- Plain requests ---- */
 
 static int status_of(bool has_tls, const char *client, bool is_encrypted) {
-  static const char request[] = "GET /v1/cluster HTTP/1.1\r\nHost: a.test:8001\r\n\r\n";
+  static const char request[] = "GET /v1/cluster HTTP/1.1\r\nHost: a.internal:8001\r\n\r\n";
   const struct node_options options = {
       .name = "a",
       .id = 1,

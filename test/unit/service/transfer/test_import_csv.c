@@ -109,7 +109,7 @@ TEST(wrong_parameters_store_nothing) {
     post(&c, queries[i], "a,b\nx,y\n");
     if (c.status != 400) fail_msg("%s has status %d", queries[i], c.status);
   }
-  import(&c, "?dry_run=true", "", "{}\n");
+  import(&c, "?header=false", "", "{}\n");
   assert_problem(&c, 400, "invalid_parameter");
   ask(&c, "POST", ITEMS "?id=a", JSON, "{}");
   assert_problem(&c, 400, "invalid_parameter");
