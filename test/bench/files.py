@@ -5,7 +5,8 @@
 
 Each program has its own node, and they import each file in turns. The table has the medians: the time, the processor
 time of command and node together, and the command's peak memory. For the sync, psql copies the same CSV file into a
-temporary table, and merges that. A tenth of its rows is new, a tenth has changed, and a tenth of the table is dropped."""
+temporary table, and merges that. A tenth of its rows is new, a tenth has changed, and a tenth of the table is
+dropped."""
 
 import argparse
 import json
@@ -60,7 +61,8 @@ def write(path: Path, rows: list[Row]) -> Path:
 
 
 def products(count: int) -> list[Row]:
-    return [{"sku": f"SKU-{n * 7919 % count:07}", "name": f"Product number {n}", "price": n % 500} for n in range(count)]
+    return [{"sku": f"SKU-{n * 7919 % count:07}", "name": f"Product number {n}", "price": n % 500}
+            for n in range(count)]
 
 
 def cases(count: int) -> list[Case]:
@@ -129,7 +131,8 @@ def compare_sync(node: Node, folder: Path, options: Any) -> None:
             """The server's process must outlast the measurement, so psql waits for its input's end."""
             before_s = processor_s(postgres.pid) + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
             began_s = time.monotonic()
-            with subprocess.Popen(command, env=account, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as run:
+            pipe = subprocess.PIPE
+            with subprocess.Popen(command, env=account, stdin=pipe, stdout=pipe, text=True) as run:
                 assert run.stdin and run.stdout
                 print(f"{script};\n\\echo done", file=run.stdin, flush=True)
                 if run.stdout.readline() != "done\n":

@@ -83,6 +83,14 @@ test('a second import sends only the rows that the first has not stored', OPTION
   await undo(page);
   await again('customerId,item\n3,sail\n2,mast', 'mast');
   await runImport(page, '2 documents read: 2 new.');
+
+  // The same holds while the dialog stays open.
+  await press(dialog(page), 'Close');
+  await again('customerId,item\n1,keel\n9,flag', 'flag');
+  await runImport(page, '2 documents read: 1 new, 1 rejected.');
+  await undo(page);
+  await paste(page, 'customerId,item\n1,keel\n2,pennant', 'pennant');
+  await runImport(page, '2 documents read: 2 new.');
 });
 
 test('an import whose outcome is unknown continues, and stores no row twice', OPTIONS, async (t) => {

@@ -94,7 +94,8 @@ def by_http(cluster, name, file, _):
 def by_command(cluster, name, file, _):
     def run(*words):
         done = process.run(file.parent, "import", file, "--collection", name, "--by=sku", "--existing=merge",
-                           "--output=json", "--node", ",".join(node.address for node in cluster.nodes), *words, status=1)
+                           "--output=json", "--node", ",".join(node.address for node in cluster.nodes), *words,
+                           status=1)
         counts = json.loads(done.stdout)
         return {count: counts.get(count, counts["refused"]) for count in COUNTS}
 
@@ -139,7 +140,8 @@ def test_all_store_the_same(make_cluster, tmp_path, ending):
         for name, front_end in FRONT_ENDS.items():
             leader = cluster.first_leader = cluster.wait_formed()[0]
             declare(leader, name, stored)
-            killer = threading.Thread(target=kill_after, args=(leader, name, len(stored) + dice.randrange(1, ROWS // 8)))
+            fatal_count = len(stored) + dice.randrange(1, ROWS // 8)
+            killer = threading.Thread(target=kill_after, args=(leader, name, fatal_count))
             killer.start()
             all_counts = front_end(cluster, name, file, rows)
             killer.join()

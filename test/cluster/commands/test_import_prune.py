@@ -59,7 +59,8 @@ def test_a_sync_is_one_change(table: Keyed) -> None:
 @pytest.mark.parametrize("existing", ["fail", "replace", "merge"])
 def test_by_ids(table: Keyed, existing: str) -> None:
     table.load(as_json([{"id": n} for n in range(4)]))
-    (table.folder / "rows").write_text(as_json([{"id": "0"} if existing == "merge" else {"id": 0}, {"id": 1}, {"id": 9}]))
+    first = {"id": "0" if existing == "merge" else 0}
+    (table.folder / "rows").write_text(as_json([first, {"id": 1}, {"id": 9}]))
     words = "import", table.folder / "rows", "--collection", table.name, "--prune", f"--existing={existing}"
     assert json.loads(table.run(*words, "--output=json", status=0).stdout)["deleted"] == 2
     assert table.rows("id") == [(0,), (1,), (9,)]

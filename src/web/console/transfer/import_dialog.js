@@ -242,7 +242,18 @@ export class ImportDialog {
     }
   }
 
-  foretell() {
+  /** The user may have undone the last run at a terminal, and its rows must then not be skipped. */
+  async forgetUndoneRows() {
+    this.start.disabled = this.dryRun.disabled = true; // a second click would begin a second run
+    if (await this.imported.areGone(this.collection)) {
+      this.startAfresh();
+      this.showImported();
+    }
+    this.start.disabled = this.dryRun.disabled = !this.isReady;
+  }
+
+  async foretell() {
+    await this.forgetUndoneRows();
     const imported = this.skips.checked ? this.imported : new ImportedRows(this.name);
     return this.send(this.newImporter(imported), 'foretell', 'Dry run, so nothing was stored.');
   }
@@ -250,6 +261,7 @@ export class ImportDialog {
   async run() {
     let importer = interrupted.get(this.collection);
     if (!importer) {
+      await this.forgetUndoneRows();
       if (!this.skips.checked) this.startAfresh();
       importer = this.newImporter(this.imported);
       if (this.unfinished) importer.continueFrom(this.unfinished);

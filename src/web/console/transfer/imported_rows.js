@@ -55,9 +55,12 @@ export class ImportedRows {
    * @param {string} collection */
   static async recall(collection) {
     const rows = unfinished.get(collection);
-    if (!rows?.someId) return undefined;
-    const isThere = await stored(collection, rows.someId).catch(() => true);
-    return isThere ? rows : undefined;
+    return rows?.someId && !(await rows.areGone(collection)) ? rows : undefined;
+  }
+
+  /** Tells whether the rows were deleted or undone since. @param {string} collection */
+  async areGone(collection) {
+    return this.someId !== undefined && !(await stored(collection, this.someId).catch(() => true));
   }
 
   /** @param {number} hash of a row that is stored */
