@@ -110,6 +110,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   FUZZ_CHECK(slice_equal(slice_of_bytes(&whole), slice_of_bytes(&sliced)));
   FUZZ_CHECK(store_documents(replica_store(node.replica)) == 0);
 
+  /* The dry runs have used up generated ids, which both nodes must have alike. */
+  node_close(&node);
+  node_open(&node, DOCUMENT_BYTES_MAX);
   const bool is_clear = strstr((const char *)whole.data, ",\"questions\":[]}\n") != NULL;
   FUZZ_CHECK(post_table(&node, &target, "", &table, step, &results) == (is_clear ? 200 : 400));
   if (is_clear) {

@@ -51,10 +51,11 @@ def test_an_allowed_page_reads_every_response(make_cluster):
     assert len([line for line in leader.log().splitlines() if EVIL in line]) == 1
 
 
-def test_off_loopback_every_host_is_accepted(make_cluster):
+def test_off_loopback_a_short_name_is_accepted(make_cluster):
     """Goal: a node on a wildcard address may have names that it does not know. Foreign pages are still rejected."""
     cluster = make_cluster(1)
     cluster.nodes[0].advertised = LOOPBACK
     node = cluster.start().wait_leader()
-    assert node.request("PUT", ITEM, "{}", {"Host": "db.example"}).status == 201
-    assert node.request("PUT", ITEM, "{}", {"Host": "db.example", "Origin": EVIL}).status == 403
+    assert node.request("PUT", ITEM, "{}", {"Host": "db1"}).status == 201
+    assert node.request("PUT", ITEM, "{}", {"Host": "db1", "Origin": EVIL}).status == 403
+    assert node.request("PUT", ITEM, "{}", {"Host": "db.example"}).code == "host_not_allowed"
