@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """`coracle import` against an older release, and its --prune against PostgreSQL's MERGE.
 
-    python3 -B test/bench/files.py BUILD/coracle [--rows 200000] [--rounds 3] [--beside VERSION|COMMIT|PROGRAM]
+    python3 -B test/bench/files.py BUILD/coracle [--rows 100000] [--rounds 3] [--beside VERSION|COMMIT|PROGRAM]
 
 Each program has its own node, and they import each file in turns. The table has the medians: the time, the processor
 time of command and node together, and the command's peak memory. For the sync, psql copies the same CSV file into a
@@ -12,7 +12,6 @@ import argparse
 import json
 import os
 import random
-import resource
 import statistics
 import subprocess
 import time
@@ -127,18 +126,17 @@ def compare_sync(node: Node, folder: Path, options: Any) -> None:
         account = os.environ | {f"PG{name.upper()}": str(value) for name, value in postgres.connection.items()}
         command = [find_postgres() / "psql", "-XqAt", "-v", "ON_ERROR_STOP=1"]
 
-        def psql(script: str) -> Cost:
-            """The server's process must outlast the measurement, so psql waits for its input's end."""
-            before_s = processor_s(postgres.pid) + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
-            began_s = time.monotonic()
-            pipe = subprocess.PIPE
+        def psql(preparation: str, script: str) -> Cost:
+            """One session does both, since the time of a process that has ended no longer counts."""
+            marks, pipe = [], subprocess.PIPE
             with subprocess.Popen(command, env=account, stdin=pipe, stdout=pipe, text=True) as run:
                 assert run.stdin and run.stdout
-                print(f"{script};\n\\echo done", file=run.stdin, flush=True)
-                if run.stdout.readline() != "done\n":
-                    raise Failure("psql has failed")
-                seconds, server_s = time.monotonic() - began_s, processor_s(postgres.pid)
-            return Cost(seconds, server_s + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before_s, 0)
+                for commands in (preparation, script):
+                    print(f"{commands};\n\\echo done", file=run.stdin, flush=True)
+                    if run.stdout.readline() != "done\n":
+                        raise Failure("psql has failed")
+                    marks.append((time.monotonic(), processor_s(postgres.pid) + processor_s(run.pid)))
+            return Cost(marks[1][0] - marks[0][0], marks[1][1] - marks[0][1], 0)
 
         for turn, side in enumerate(in_turns([0, 1], options.rounds)):
             if side == 0:
@@ -147,9 +145,9 @@ def compare_sync(node: Node, folder: Path, options: Any) -> None:
                 if int(node.get(f"/v1/collections/items{turn}?limit=1").header("x-total-count")) != len(feed):
                     raise Failure("the sync has missed rows")
                 continue
-            psql(f"DROP TABLE IF EXISTS items; {TABLE};\n\\copy items (sku, name, price) FROM '{old_file}' CSV HEADER\n"
-                 "VACUUM ANALYZE items")
-            costs[1].append(psql("CREATE TEMPORARY TABLE feed (sku text, name text, price int);\n"
+            costs[1].append(psql(f"SET client_min_messages = warning; DROP TABLE IF EXISTS items; {TABLE};\n"
+                                 f"\\copy items (sku, name, price) FROM '{old_file}' CSV HEADER\nVACUUM ANALYZE items",
+                                 "CREATE TEMPORARY TABLE feed (sku text, name text, price int);\n"
                                  f"\\copy feed FROM '{new_file}' CSV HEADER\nANALYZE feed; {MERGE}"))
     print_row("sync / PostgreSQL", costs)
 
@@ -167,4 +165,4 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
 
 
 if __name__ == "__main__":
-    run_benchmark(measure, parser_of(__doc__, rows=200_000, rounds=3, beside=LAST_RELEASE.version).parse_args())
+    run_benchmark(measure, parser_of(__doc__, rows=100_000, rounds=3, beside=LAST_RELEASE.version).parse_args())
