@@ -39,6 +39,7 @@ void notes_end(struct notes_record *record, enum notes_purpose purpose) {
 void notes_join_equal_records(struct bytes *notes, size_t records_n) {
   enum { POSITION_BYTES = 2 };
   if (notes->n == 0) return;
+  assert(notes->data != NULL && notes->n >= RECORD_FIXED_BYTES);
   struct reader first = reader_of(notes->data + POSITION_BYTES, notes->n - POSITION_BYTES);
   const size_t record_bytes = RECORD_FIXED_BYTES + get_u16(&first);
   if (notes->n != records_n * record_bytes) return;
