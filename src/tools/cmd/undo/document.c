@@ -473,6 +473,7 @@ static void keep_fields(struct later_write *write) {
 static void keep_write(struct later_write *write) {
   struct undo_document *document = write->document;
   const struct slice wanted = document->wanted.body, old = write->old.body, new = write->step->version.body;
+  assert((wanted.at != NULL || wanted.n == 0) && (old.at != NULL || old.n == 0)); /* if they are missing */
   document->has_later_write = true;
   if (wanted.at != NULL && old.at != NULL && new.at != NULL) {
     keep_fields(write);
