@@ -246,7 +246,7 @@ class _Cluster:
         if status == 307:
             error.problem["location"] = _Headers(head).get("Location", "")
         elif status == 403 and error.code == "not_leader":  # A follower that rejects writes names the leader too.
-            error.problem["location"] = (problem.get("leader") or {}).get("http", "")
+            error.problem["location"] = (error.problem.get("leader") or {}).get("http", "")
         raise error
 
     def _leave(self, node: _Node, location: str = "", is_alive: bool = False) -> None:
