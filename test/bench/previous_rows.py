@@ -342,7 +342,8 @@ def export_visits(nodes: Nodes, _: range) -> None:
 
 def import_and_drop(nodes: Nodes, _: range) -> None:
     nodes.load("copies", orders.write_orders, nodes.documents)
-    ask(nodes.leader, "DELETE", "/v1/collections/copies?drop=true")
+    knows_drop = nodes.leader.view()["protocol_version"] >= 18  # 0.11.0 refuses the parameter
+    ask(nodes.leader, "DELETE", "/v1/collections/copies" + ("?drop=true" if knows_drop else ""))
 
 
 def take_snapshots(nodes: Nodes, _: object = None) -> None:

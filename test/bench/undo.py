@@ -36,7 +36,10 @@ from node import Node
 
 QUIET_S = 2.0
 HISTORY_ROUNDS = 5
-MISTAKES = {"drop": ("DELETE", "", None), "patch": ("PATCH", "?id:exists=true&limit=all", '{"generation":2}')}
+MISTAKES = {
+    "drop": ("DELETE", "?drop=true", None),
+    "patch": ("PATCH", "?id:exists=true&limit=all", '{"generation":2}'),
+}
 
 ORDER = {
     "id": {"type": "integer", "x-serial": True},
