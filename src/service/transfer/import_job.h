@@ -25,7 +25,7 @@ enum import_phase {
   IMPORT_ENDING,      /* the entry that ends the import is in the log */
 };
 
-/* What the earlier lines of a dry run would have written. All zero at first. */
+/* The ids and unique values that the earlier lines of a dry run have taken. All zero at first. */
 struct import_forecast {
   struct seen_keys ids;
   struct unique_forecast values;

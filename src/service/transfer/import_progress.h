@@ -38,7 +38,7 @@ struct taken_lines {
   uint64_t lines_n, hash;
 };
 
-/* What the store does not count itself. */
+/* The counts that the leader logs with the progress. The store adds up only the written lines. */
 struct import_summary {
   uint64_t failed_n, unchanged_n;
   struct slice prune; /* not owned */

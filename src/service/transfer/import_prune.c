@@ -39,7 +39,7 @@
 #include "writes/audit.h"
 #include "writes/bulk_delete.h"
 
-enum { DOCUMENT_UNITS = 128 };
+enum { DOCUMENT_UNITS = 128 }; /* the cost of looking a document up, as bytes of JSON parsed */
 
 struct prune {
   enum { PRUNE_BINDING, PRUNE_SCANNING, PRUNE_DELETING, PRUNE_ENDED } stage;

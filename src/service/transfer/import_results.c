@@ -7,7 +7,7 @@
 #include "api/outcomes.h"
 #include "tables/document.h"
 
-/* Less than the results that a connection holds back until the end of a body. */
+/* A connection holds results back until the body ends, but only HELD_ANSWER_BYTES_MAX, which is 4 MiB. */
 enum { REASON_BYTES_MAX = 3 * 1024 * 1024 };
 
 struct early_result {
