@@ -143,6 +143,7 @@ coracle_unit(MODULE base USES base LIBRARIES PkgConfig::libutf8proc)
 # data/
 coracle_unit(MODULE json SUPPORT json_patch_case.c USES json LIBRARIES coracle_json_judge PkgConfig::jansson)
 coracle_unit(MODULE filter SUPPORT condition_model.c USES filter LIBRARIES PkgConfig::jansson PkgConfig::libutf8proc)
+coracle_unit(MODULE compute USES compute)
 coracle_unit(MODULE csv USES csv LIBRARIES PkgConfig::libutf8proc)
 coracle_unit(MODULE schema USES schema LIBRARIES coracle_schema_case)
 coracle_unit(MODULE index USES store LIBRARIES PkgConfig::libxxhash)

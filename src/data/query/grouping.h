@@ -5,9 +5,9 @@
 #ifndef CORACLE_QUERY_GROUPING_H
 #define CORACLE_QUERY_GROUPING_H
 
+#include "compute/decimal.h"
 #include "filter/query.h"
 #include "index/field_key.h"
-#include "query/decimal.h"
 #include "json/column.h"
 
 enum {

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "compute/unfit.h"
 #include "filter/instants.h"
-#include "query/unfit.h"
 
 enum {
   BLOCK_BYTES = 64 * 1024,

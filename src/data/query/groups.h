@@ -27,8 +27,8 @@
 #ifndef CORACLE_QUERY_GROUPS_H
 #define CORACLE_QUERY_GROUPS_H
 
+#include "compute/number.h"
 #include "query/group_order.h"
-#include "query/number.h"
 
 enum {
   GROUPS_MAX = 100000,                           /* in a result without a limit */

@@ -1,8 +1,8 @@
 /* Finds the values of the derived fields (relation/derived.h) for one document of the root after the other.
  * It finds those of the filter first, so that a document which fails costs no further lookups.
  *
- * A field *fails* if it meets an unfit value (query/unfit.h), or a number with too many digits. Whether that
- * fails the read must not depend on the plan. But an index may end a page early, where a scan sees every
+ * A field *fails* if it meets an unfit value (compute/unfit.h), or a number with too many digits. Whether
+ * that fails the read must not depend on the plan. But an index may end a page early, where a scan sees every
  * document. So the error comes at once only if each plan finds that field of all documents. Otherwise it is
  * *deferred*: the document passes the conditions on derived fields, and a failed sort value comes before all
  * numbers. The read then fails if that puts the document on the page, where its row meets the value again, or

@@ -11,9 +11,9 @@
 #define CORACLE_RELATION_PARTS_H
 
 #include "base/array.h"
+#include "compute/expression.h"
 #include "filter/id_test.h"
 #include "query/selection.h"
-#include "relation/expression.h"
 
 enum {
   RELATION_LEVELS_MAX = 8,

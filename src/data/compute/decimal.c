@@ -1,4 +1,4 @@
-#include "query/decimal.h"
+#include "compute/decimal.h"
 
 #include <assert.h>
 

@@ -2,7 +2,7 @@
  * digits are reported. Method: known results, at each border between the two forms. */
 #include <stdio.h>
 
-#include "query/number.h"
+#include "compute/number.h"
 #include "unit.h"
 
 #define NINES_45 "999999999999999999999999999999999999999999999"

@@ -1,7 +1,7 @@
 /* Decimal sums and averages of JSON numbers. Only integers are used, so the result is the same on every
  * machine and in any order of the numbers. */
-#ifndef CORACLE_QUERY_DECIMAL_H
-#define CORACLE_QUERY_DECIMAL_H
+#ifndef CORACLE_COMPUTE_DECIMAL_H
+#define CORACLE_COMPUTE_DECIMAL_H
 
 #include "base/bytes.h"
 

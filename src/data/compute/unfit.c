@@ -1,4 +1,4 @@
-#include "query/unfit.h"
+#include "compute/unfit.h"
 
 #include <assert.h>
 

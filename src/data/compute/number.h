@@ -5,13 +5,13 @@
  *
  * A function that returns false has met a number with too many digits before the point. The number is then 0.
  */
-#ifndef CORACLE_QUERY_NUMBER_H
-#define CORACLE_QUERY_NUMBER_H
+#ifndef CORACLE_COMPUTE_NUMBER_H
+#define CORACLE_COMPUTE_NUMBER_H
 
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "query/decimal.h"
+#include "compute/decimal.h"
 
 /* All zero is the number 0. */
 struct number {

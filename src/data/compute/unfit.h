@@ -1,7 +1,7 @@
 /* A sum, an average and an expression take numbers, and pass over null and missing fields. Any other value is
  * *unfit*, and fails the read. This file has the error for all of them. */
-#ifndef CORACLE_QUERY_UNFIT_H
-#define CORACLE_QUERY_UNFIT_H
+#ifndef CORACLE_COMPUTE_UNFIT_H
+#define CORACLE_COMPUTE_UNFIT_H
 
 #include "json/column.h"
 #include "json/paths.h"

@@ -1,4 +1,4 @@
-#include "query/number.h"
+#include "compute/number.h"
 
 #include <assert.h>
 

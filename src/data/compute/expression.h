@@ -1,13 +1,14 @@
 /* The expressions of computed fields and of sums, such as {"times":["quantity",{"minus":[1,"discount"]}]}.
  *
- * An operand is a path, a number or an expression. The arithmetic is that of query/number.h. An operand that
- * is null or missing makes the result null, except in ifNull, which takes its first other operand. Any other
- * value that is no number is unfit (query/unfit.h). Operands behind the one that decides are not read. */
-#ifndef CORACLE_RELATION_EXPRESSION_H
-#define CORACLE_RELATION_EXPRESSION_H
+ * An operand is a path, a number or an expression. The arithmetic is that of compute/number.h. An operand
+ * that is null or missing makes the result null, except in ifNull, which takes its first other operand. Any
+ * other value that is no number is unfit (compute/unfit.h). Operands behind the one that decides are not
+ * read. */
+#ifndef CORACLE_COMPUTE_EXPRESSION_H
+#define CORACLE_COMPUTE_EXPRESSION_H
 
-#include "query/number.h"
-#include "query/unfit.h"
+#include "compute/number.h"
+#include "compute/unfit.h"
 #include "json/paths.h"
 
 enum { EXPRESSION_OPERANDS_MAX = 64 }; /* in all expressions of a read, at any depth */

@@ -1,6 +1,6 @@
 /* Goal: sums are exact across all limbs and for any count, and averages are rounded as the manual says. */
+#include "compute/decimal.h"
 #include "filter/order.h"
-#include "query/decimal.h"
 #include "unit.h"
 #include "json/column.h"
 

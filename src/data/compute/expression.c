@@ -1,4 +1,4 @@
-#include "relation/expression.h"
+#include "compute/expression.h"
 
 #include <assert.h>
 
