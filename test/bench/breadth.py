@@ -2,6 +2,7 @@
 """Each feature through each interface, beside PostgreSQL through its usual driver.
 
     make bench NAME=breadth ARGS='--via js,py --only "^list"'
+    make bench NAME=breadth ARGS=--replicated
 
 The interfaces are plain HTTP from Node.js, both clients with and without a model, Python's async client, and the
 commands. PostgreSQL's are postgres.js, psycopg 3 and psql. Where one side uses a bulk call, so does the other.
@@ -13,20 +14,26 @@ commands. PostgreSQL's are postgres.js, psycopg 3 and psql. Where one side uses 
 - The figure is processor time: the client's, and that of all the server's threads or processes until they are idle
   again. PostgreSQL runs without parallel workers, and its VACUUM is not counted. A backend that has ended is counted
   in steps of 10 ms, which makes the small rows of commands rough.
+- With --replicated, three nodes run beside PostgreSQL with two standbys, of which any one is synchronous. All servers
+  are counted. The clients ask the leader and the primary. PostgreSQL's reads are not linearizable, so a last table
+  gives the servers' time for small reads with `consistency=stale` too.
 - "Growth" is Coracle's cost for each unit of input, large over small. A live list's input is its changes.
 - Both sides must return the same answer and leave the same sums. Otherwise the row is marked, and the run fails."""
 
+import http.client
 import json
 import math
 import re
+import statistics
 import subprocess
 import sys
 from pathlib import Path
+from urllib.parse import quote
 
-from measure import Failure, parser_of, run_benchmark
+from measure import Failure, in_turns, parser_of, run_benchmark
 from postgres import running_postgres
 
-from breadth_commands import through_commands
+from breadth_commands import HOME, through_commands
 from breadth_data import make_input
 from breadth_stage import Stage
 from process import die_with_parent
@@ -40,6 +47,7 @@ READS = ["getMany", "list", "list, no index", "paginate", "count", "groups", "re
 READS += ["search", "word part", "feed"]
 OTHERS = ["queue", "lock"]
 NEEDED = {"add", "addAll"}  # Later features work on what these have stored.
+REWRITES = {"fill", "undo"}  # PostgreSQL only notes a default, and has no undo.
 SETTINGS = ["max_wal_size=8GB", "checkpoint_timeout=1h", "autovacuum=off", "max_parallel_workers=0", "timezone=UTC"]
 
 
@@ -71,6 +79,13 @@ def median(sides):
 
 def mean(rows, key):
     return math.exp(sum(math.log(row[key]) for row in rows) / len(rows))
+
+
+def worst(rows, key):
+    """Names the five worst features, each with its worst row."""
+    worst_of = {row["feature"]: row for row in sorted((r for r in rows if r[key]), key=lambda r: r[key])}
+    five = sorted(worst_of.values(), key=lambda row: -row[key])[:5]
+    return "; ".join(f"{row['feature']} ({row['via']}, {row['size']}) {row[key]:.1f}" for row in five)
 
 
 def milliseconds(side):
@@ -110,12 +125,6 @@ class Results:
         mark = "" if is_same else "  THE ANSWERS DIFFER"
         print(f"{feature:15}{via:12}{stage.name:6}{sides} |{ratios}{mark}", flush=True)
 
-    def worst(self, key):
-        """Names the five worst features, each with its worst row."""
-        worst_of = {row["feature"]: row for row in sorted((r for r in self.rows if r[key]), key=lambda r: r[key])}
-        rows = sorted(worst_of.values(), key=lambda row: -row[key])[:5]
-        return "; ".join(f"{row['feature']} ({row['via']}, {row['size']}) {row[key]:.1f}" for row in rows)
-
     def summarize(self):
         rows = self.rows
         vias = [via for via in VIAS if any(row["via"] == via for row in rows)]
@@ -128,10 +137,13 @@ class Results:
             print(f"{name:15}" + "".join(f"{each:13.2f}" for each in means))
 
         print(f"\n{sum(not row['same'] for row in rows)} of {len(rows)} rows differ in their answers")
-        print(f"steepest growth: {self.worst('growth')}")
-        print(f"wall time: geometric mean {mean(rows, 'wall'):.2f}; the worst: {self.worst('wall')}")
-        over = ", ".join(f"{sum(row['ratio'] > limit for row in rows)} rows over {limit}" for limit in (2, 3))
-        print(f"processor time: geometric mean {mean(rows, 'ratio'):.2f}; {over}; the worst: {self.worst('ratio')}")
+        print(f"steepest growth: {worst(rows, 'growth')}")
+        print(f"wall time: geometric mean {mean(rows, 'wall'):.2f}; the worst: {worst(rows, 'wall')}")
+        others = [row for row in rows if row["feature"] not in REWRITES]
+        for name, some in ("processor time", rows), ("without fill and undo", others):
+            if some:
+                over = ", ".join(f"{sum(row['ratio'] > limit for row in some)} rows over {limit}" for limit in (2, 2.5))
+                print(f"{name}: geometric mean {mean(some, 'ratio'):.2f}; {over}; the worst: {worst(some, 'ratio')}")
 
 
 # ---- The clients
@@ -218,17 +230,48 @@ def start_programs(via, stage, results):
     results.note(stage, via, "start-up", *sides)
 
 
+def compare_small_reads(stage: Stage, rounds: int) -> str:
+    """Returns a table of the servers' time for small reads on one connection: linearizable, stale, and PostgreSQL's."""
+    ids, connection = range(1, 501), http.client.HTTPConnection(stage.address)
+    page = "from parcels p left join depots d on d.id = p.depot where p.id >= %s order by p.id limit 5"
+    reads = {
+        "one document": ("/{}?", "select * from parcels where id = %s"),
+        "five with a join": (f"?id:gte={{}}&limit=5&count=false&join={quote(HOME)}&", f"select p.*, to_json(d) {page}"),
+    }
+
+    def ours(path: str) -> None:
+        connection.request("GET", f"/v1/collections/parcels{path}")
+        response = connection.getresponse()
+        if (body := response.read()) and response.status != 200:
+            raise Failure(f"{path}: {body.decode()}")
+
+    lines = [f"{'µs of all servers for a read':30}{'linearizable':>16}{'stale':>16}{'PostgreSQL':>16}"]
+    for name, (path, query) in reads.items():
+        kinds = [
+            ("coracle", lambda id: ours(path.format(id).rstrip("?&"))),
+            ("coracle", lambda id: ours(path.format(id) + "consistency=stale")),
+            ("postgres", lambda id: stage.sql(query, [id], prepare=True).fetchall()),
+        ]
+        seconds = {kind: [] for kind in kinds}
+        for side, read in in_turns(kinds, 3 * rounds):
+            seconds[side, read].append(stage.measure(side, lambda: (0, 0, list(map(read, ids))))["server"])
+        medians = [statistics.median(each) / len(ids) * 1e6 for each in seconds.values()]
+        lines.append(f"{name:30}" + "".join(f"{each:9.0f} ({each / medians[-1]:4.2f})" for each in medians))
+    connection.close()
+    return "\n".join(lines)
+
+
 def measure(make_cluster, options):
-    results = Results(options.only)
+    results, standbys = Results(options.only), 2 if options.replicated else 0
     # A password would cost each psql more than a start of `coracle`.
-    with running_postgres(SETTINGS, locale="C.UTF-8", authentication="trust") as postgres:
+    with running_postgres(SETTINGS, locale="C.UTF-8", authentication="trust", standbys=standbys) as postgres:
         stages = [Stage(name, make_cluster, postgres) for name in ("small", "large")]
         for stage, rows in zip(stages, (options.size // 10, options.size)):
             stage.load(make_input(options.seed, rows, stage.name == "large"))
         for name, path in ("coracle.mjs", "/client.js"), ("coracle.py", "/client.py"):
             (make_cluster.folder / name).write_bytes(stages[0].node.get(path).body)
 
-        print(f"{options.size} rows, seed {options.seed}; milliseconds")
+        print(f"{options.size} rows, seed {options.seed}, {1 + standbys} of each server; milliseconds")
         print(f"{'':33}{'Coracle':>8}{'':22} |{'PostgreSQL':>12}{'':12} |{'ratios':>7}")
         print(f"{'':33}  client  server    wall  reqs |  client  server    wall |    cpu   wall growth")
         for via in options.via.split(","):
@@ -241,9 +284,12 @@ def measure(make_cluster, options):
                 start_programs(via, stages[0], results)
             results.print_medians()
 
-    if not results.rows:
-        raise Failure("--only matches no feature")
-    results.summarize()
+        if not results.rows:
+            raise Failure("--only matches no feature")
+        results.summarize()
+        if options.replicated:
+            print(f"\n{compare_small_reads(stages[1], options.rounds)}")
+
     if options.json:
         options.json.write_text(json.dumps(results.rows))
     if not all(row["same"] for row in results.rows):
@@ -253,6 +299,7 @@ def measure(make_cluster, options):
 if __name__ == "__main__":
     parser = parser_of(__doc__, size=10000, seed=1, rounds=1, via=",".join(VIAS))
     parser.add_argument("--only", default="", help="a regular expression for features")
+    parser.add_argument("--replicated", action="store_true", help="three nodes beside PostgreSQL with two standbys")
     parser.add_argument("--json", type=Path, help="also save the rows in this file")
     chosen = parser.parse_args()
     if chosen.size < 1000 or chosen.rounds < 1 or not set(chosen.via.split(",")) <= set(VIAS):

@@ -34,25 +34,28 @@ def usage(root):
     return seconds, is_busy
 
 
-def settled(root):
-    """Returns the processor seconds once the server is idle."""
-    before = usage(root)[0]
+def settled(*roots):
+    """Returns the processor seconds of the servers, once all are idle."""
+    before = sum(usage(root)[0] for root in roots)
     while True:
         time.sleep(0.004)
-        now, is_busy = usage(root)
-        if not is_busy and now - before < 0.0003:
+        seconds, are_busy = zip(*map(usage, roots))
+        now = sum(seconds)
+        if not any(are_busy) and now - before < 0.0003:
             return now
         before = now
 
 
 class Stage:
-    """One node and one database of PostgreSQL, both empty at first."""
+    """A cluster and a database of PostgreSQL, both empty at first. The cluster has a node for each of its servers."""
 
     def __init__(self, name, make_cluster, postgres):
         self.name, self.make_cluster, self.postgres = name, make_cluster, postgres
         self.folder, self.program, self.port = make_cluster.folder, make_cluster.binary, postgres.connection["port"]
-        self.cluster = make_cluster(1).start()
-        self.node = self.cluster.wait_leader()
+        self.cluster = make_cluster(1 + len(postgres.standby_pids)).start()
+        self.node, _ = self.cluster.wait_formed()
+        nodes = self.cluster.nodes
+        self.servers = {"coracle": [node.pid for node in nodes], "postgres": [postgres.pid, *postgres.standby_pids]}
         self.address = self.node.address
         variables = {k: v for k, v in os.environ.items() if not k.startswith(("CORACLE_", "PG", "PYTHONDONT"))}
         self.environment = variables | {"HOME": str(self.folder), "PGTZ": "UTC"}
@@ -66,7 +69,8 @@ class Stage:
 
     def close(self):
         self.cluster.kill_all()
-        self.node.wipe()
+        for node in self.cluster.nodes:
+            node.wipe()
         self.connection.close()
         with self.connect("postgres") as admin:
             admin.execute(f"drop database {self.name}")
@@ -108,7 +112,8 @@ class Stage:
         for index in "(sent)", "(depot, sent)", words, parts:
             self.sql(f"create index on parcels {index}")
         self.sql("vacuum analyze")
-        wait("the indexes are built", lambda: self.node.get("/readyz?indexes=true").status == 200, every_s=0.1)
+        for node in self.cluster.nodes:
+            wait("the indexes are built", lambda: node.get("/readyz?indexes=true").status == 200, every_s=0.1)
 
     def has_same_sums(self, table):
         [ours] = ask(self.node, "GET", f"/v1/collections/{table}?sum=tries,depot") or [{"count": 0}]
@@ -117,11 +122,10 @@ class Stage:
 
     def measure(self, side, work):
         """`work` returns the client's seconds, the wall seconds and the answer."""
-        server = self.node.pid if side == "coracle" else self.postgres.pid
         requests = self.requests() if side == "coracle" else 0
-        before = settled(server)
+        before = settled(*self.servers[side])
         client, wall, answer = work()
-        spent = max(0, settled(server) - before)
+        spent = max(0, settled(*self.servers[side]) - before)
         return {
             "client": client,
             "server": spent,

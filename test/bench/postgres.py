@@ -54,6 +54,7 @@ NO_ROWS_STATUS = 3  # of a script, if --only chooses none of its rows
 class Postgres(NamedTuple):
     connection: dict[str, object]  # the options of the npm package postgres
     pid: int
+    standby_pids: Sequence[int] = ()
 
 
 def major_version(program: Path) -> int:
@@ -70,11 +71,9 @@ def find_postgres() -> Path:
 
 
 @contextlib.contextmanager
-def running_postgres(
-    settings: Sequence[str] = (), locale: str = "C", authentication: str = "scram-sha-256"
-) -> Iterator[Postgres]:
-    """Yields a new, empty server. The settings overrule those of SETTINGS."""
-    programs, port, password = find_postgres(), free_port(), os.urandom(16).hex()
+def running_server(make_data: Sequence[object], settings: Sequence[str], password: str) -> Iterator[Process]:
+    """Yields a server. The command `make_data` makes its directory, and finds the password in the file `password`."""
+    programs, port = find_postgres(), free_port()
     with tempfile.TemporaryDirectory(prefix="coracle-bench-postgres-") as folder:
         data, password_file = Path(folder, "data"), Path(folder, "password")
         password_file.write_text(password)
@@ -86,20 +85,43 @@ def running_postgres(
             for path in (password_file, Path(folder)):
                 os.chown(path, user, group)
             server.wrapper = ["setpriv", f"--reuid={user}", f"--regid={group}", "--clear-groups", "--pdeathsig=keep"]
-        initdb = [programs / "initdb", data, "--no-sync", "--encoding=UTF8", f"--locale={locale}"]
-        initdb += ["--username=postgres", f"--auth={authentication}", f"--pwfile={password_file}"]
-        if subprocess.run(server.wrapper + initdb, cwd=folder, stdout=subprocess.DEVNULL, check=False).returncode:
-            raise Failure(f"initdb has failed. Under root, the user nobody must be able to read {programs}.")
+
+        name, *arguments = map(str, make_data)
+        command = [*server.wrapper, programs / name, "-D", data, "--no-sync", *arguments]
+        variables = os.environ | {"PGPASSWORD": password}
+        if subprocess.run(command, cwd=folder, env=variables, stdout=subprocess.DEVNULL, check=False).returncode:
+            raise Failure(f"{name} has failed. Under root, the user nobody must be able to read {programs}.")
+
         server.start()
         try:
             probe = [programs / "pg_isready", "-q", "-h", LOOPBACK, "-p", str(port)]
             wait("PostgreSQL has started", lambda: not server.is_running or subprocess.call(probe) == 0, every_s=0.1)
             if not server.is_running:
                 raise Failure("\n".join(["PostgreSQL has not started", *logs_of([server])]))
-            account = {"user": "postgres", "password": password, "database": "postgres"}
-            yield Postgres({"host": LOOPBACK, "port": port, **account}, server.pid)
+            yield server
         finally:
             server.stop(signal.SIGQUIT)
+
+
+@contextlib.contextmanager
+def running_postgres(
+    settings: Sequence[str] = (), locale: str = "C", authentication: str = "scram-sha-256", standbys: int = 0
+) -> Iterator[Postgres]:
+    """Yields a new, empty server. The settings overrule those of SETTINGS. With standbys, each commit waits until any
+    one of them has synced it."""
+    password, standby_pids = os.urandom(16).hex(), []
+    initdb = ["initdb", "--encoding=UTF8", f"--locale={locale}", "--username=postgres", f"--auth={authentication}"]
+    waits = ["synchronous_standby_names=ANY 1 (*)"] if standbys else []
+    with contextlib.ExitStack() as stack:
+        primary = stack.enter_context(running_server([*initdb, "--pwfile=password"], [*settings, *waits], password))
+        for number in range(standbys):
+            copy = ["pg_basebackup", "-h", LOOPBACK, "-p", primary.port, "-U", "postgres", "--checkpoint=fast"]
+            copy += ["--write-recovery-conf", "--create-slot", f"--slot=standby{number}"]
+            standby = stack.enter_context(running_server(copy, settings, password))
+            standby.wait_logged("started streaming WAL")
+            standby_pids.append(standby.pid)
+        account = {"user": "postgres", "password": password, "database": "postgres"}
+        yield Postgres({"host": LOOPBACK, "port": primary.port, **account}, primary.pid, standby_pids)
 
 
 def run_script(name: str, make_cluster: ClusterMaker, options: argparse.Namespace) -> int:
