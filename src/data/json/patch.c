@@ -1,25 +1,13 @@
 /* Both kinds of patch work on a tree (tree.h) of the document, which is written as text at the end. A JSON
- * Patch takes one operation after the other through the phases below; a merge patch walks over its own
- * members. */
+ * Patch takes one operation after the other through its phases (patch_state.h); patch_merge.c has the merge
+ * patch. */
 #include "json/patch.h"
 
 #include "base/memory.h"
-#include "json/tree.h"
+#include "json/patch_state.h"
 
 #include <assert.h>
 #include <stdlib.h>
-
-enum operation_type {
-  OPERATION_ADD,
-  OPERATION_REMOVE,
-  OPERATION_REPLACE,
-  OPERATION_MOVE,
-  OPERATION_COPY,
-  OPERATION_TEST,
-  OPERATION_INCREMENT, /* not in the RFC: adds to the number there, or to "from", within limits */
-  OPERATION_INCLUDE,   /* not in the RFC: appends the value to an array, unless an element equals it */
-  OPERATION_EXCLUDE,   /* not in the RFC: removes all elements of an array that equal the value */
-};
 
 static const struct {
   const char *name;
@@ -37,99 +25,10 @@ static const struct {
 };
 enum { OPERATION_TYPES = sizeof operation_types / sizeof operation_types[0] };
 
-/* An operation begins with NEXT and ends by going back to it. Each phase may take several slices. */
-enum phase {
-  PHASE_NEXT,        /* find the next operation in the patch */
-  PHASE_COMPACT,     /* before that: make the tree text, and release what it has left behind */
-  PHASE_READ,        /* read the members of the operation */
-  PHASE_FIND_FROM,   /* follow the "from" of a move or copy */
-  PHASE_TAKE,        /* make the value there text */
-  PHASE_FIND_PATH,   /* follow the "path" */
-  PHASE_MEASURE,     /* see how deep the new value is, then put it there */
-  PHASE_TAKE_TESTED, /* make the value there text */
-  PHASE_TEST,        /* compare it */
-  PHASE_SEEK,        /* look for the "value" among the elements of the array there */
-};
-
-/* The state of a JSON Patch. */
-struct operations {
-  bool is_array;      /* the patch is one, as it has to be */
-  struct walker rest; /* over the patch */
-  size_t bytes_max;   /* of the document between operations: the limit, or its first size if that is larger */
-  size_t texts_bytes; /* the most that the document and the result have together */
-  size_t arena_bytes_max; /* the tree is compacted above that; 0: the next operation decides */
-  struct arena fresh;     /* the new arena while the tree is compacted */
-  enum phase phase;
-
-  /* The current operation. */
-  size_t index;
-  struct walker walker; /* over its members; in PHASE_SEEK over the array */
-  struct {
-    struct slice op, path, from, value, min, max, parents, merge; /* .at is NULL: the operation has none */
-    struct slice misnamed[INCREMENT_FIELDS]; /* a name that resembles each of these; .at is NULL: none */
-  } members;
-  enum operation_type type;
-  bool merges;             /* it has "parents" and "merge" */
-  struct bytes path, from; /* decoded; owned */
-  struct slice value;      /* the new one */
-  size_t levels_max;       /* of objects and arrays in the value, as far as is known without looking */
-  struct json_skip skip;   /* over the value, to count its levels */
-  const char *measured;    /* the end of the part that was skipped */
-  struct locator locator;
-  bool has_element;      /* PHASE_SEEK has found the value */
-  bool is_comparing;     /* PHASE_SEEK is in the middle of an element */
-  struct bytes name;     /* owned */
-  struct bytes computed; /* the text of a sum, or of the array that an include or exclude builds; owned */
-};
-
-/* The state of a merge patch. */
-struct merger {
-  struct path path;       /* the objects that are merged into, outermost first */
-  struct walker *members; /* of the patch, for each of these objects */
-  struct bytes name;      /* owned */
-  struct value *fresh; /* an object that has just come out of the patch, and may contain nulls; NULL: none */
-  bool is_seeking;     /* the element for the current member is not found yet */
-  const char *null;    /* in the patch: there is no null from the last search up to here */
-};
-
-struct json_patch {
-  uint8_t seed[JSON_SEED_BYTES];
-  enum json_patch_kind kind;
-  size_t bytes_max;
-  struct tree tree;
-  struct writer writer;
-  struct operations operations;
-  struct merger merger;
-  bool changed;     /* the tree has all changes, and is being written */
-  size_t work_left; /* units */
-  bool rejects_mistakes;
-  struct json_patch_names names; /* all zero if any dotted name may be new */
-  struct json_patch_rules rules; /* all zero if there are none */
-  struct bytes pointer, scratch; /* for the rules; owned */
-  size_t new_object_bytes;       /* of all objects that the rules have given */
-  struct json_patch_fault fault;
-  struct bytes advice; /* the fault's detail or path, if that is computed; owned */
-
-  /* These are large, and most patches use little of them. So they come last, and are not zeroed. */
-  struct comparer comparer;
-  struct walker merged_members[JSON_DEPTH_MAX]; /* merger.members points here */
-};
-
-static const char NULL_FOR_ELEMENT[] = "In a patch, null removes a field, but no element of an array. Use "
-                                       "exclude, or the operation \"remove\" of a JSON patch.";
-
-#define HOW_TO_REPLACE                                                                                       \
-  "To replace the whole value, use the operation \"replace\" of a JSON patch, setTo() in JavaScript, or "    \
-  "set_to() in Python. In an import that merges, first remove the value with null."
-static const char NO_OBJECT[] = "The patch has an object for a value that is no object. " HOW_TO_REPLACE;
-static const char NO_ELEMENT[] =
-    "The patch has an object for an array, so it must name existing elements by their positions, as in "
-    "{\"0\":...}. To append an element, use the operation \"add\" of a JSON patch. " HOW_TO_REPLACE;
-
 /* ---- JSON Patch: reading an operation ---- */
 
-static enum json_patch_progress fail(struct json_patch *p, enum json_patch_fault_kind kind,
-                                     const char *detail) {
+enum json_patch_progress patch_fail(struct json_patch *p, enum json_patch_fault_kind kind,
+                                    const char *detail) {
   const struct operations *o = &p->operations;
   p->fault = (struct json_patch_fault){.kind = kind, .operation = o->index, .detail = detail};
   if (o->type >= OPERATION_INCREMENT && kind != JSON_PATCH_INVALID) p->fault.path = o->members.path;
@@ -138,20 +37,19 @@ static enum json_patch_progress fail(struct json_patch *p, enum json_patch_fault
 
 /* Fails an operation that stands for a part of a merge patch. */
 static enum json_patch_progress fail_to_merge(struct json_patch *p, const char *detail) {
-  fail(p, JSON_PATCH_NO_TARGET, detail);
+  patch_fail(p, JSON_PATCH_NO_TARGET, detail);
   p->fault.path = p->operations.members.path;
   return JSON_PATCH_FAILED;
 }
 
-static enum json_patch_progress fail_with_advice(struct json_patch *p) {
+enum json_patch_progress patch_fail_with_advice(struct json_patch *p) {
   bytes_append(&p->advice, "", 1);
-  fail(p, JSON_PATCH_INVALID, (const char *)p->advice.data);
+  patch_fail(p, JSON_PATCH_INVALID, (const char *)p->advice.data);
   p->fault.is_valid_elsewhere = p->operations.phase != PHASE_READ;
   return JSON_PATCH_FAILED;
 }
 
-/* Returns true if a name that the document lacks at its top is probably meant as a path. */
-static bool is_undeclared_dotted_name(const struct json_patch *p, struct slice name, size_t *budget) {
+bool patch_rejects_dotted_name(const struct json_patch *p, struct slice name, size_t *budget) {
   return p->names.is_declared != NULL && memchr(name.at, '.', name.n) != NULL &&
          mistake_first_step(name).n > 0 && !p->names.is_declared(p->names.context, name, budget);
 }
@@ -169,7 +67,7 @@ static enum json_patch_progress next_operation(struct json_patch *p) {
 static enum json_patch_progress find_operation(struct json_patch *p, size_t *budget) {
   enum { ARENA_FACTOR = 4 }; /* the tree may take so many times the bytes of the texts */
   struct operations *o = &p->operations;
-  if (!o->is_array) return fail(p, JSON_PATCH_INVALID, "A JSON patch must be an array of operations.");
+  if (!o->is_array) return patch_fail(p, JSON_PATCH_INVALID, "A JSON patch must be an array of operations.");
 
   /* The tree is compacted when it is large, and has more than twice the size that the first operation left:
    * the next one may need as much again. */
@@ -182,10 +80,11 @@ static enum json_patch_progress find_operation(struct json_patch *p, size_t *bud
   if (walked != WALKED_ITEM) return walked == WALKED_ALL ? JSON_PATCH_DONE : JSON_PATCH_MORE;
   const struct slice operation = o->rest.item.value;
   if (o->index == JSON_PATCH_OPERATIONS_MAX)
-    return fail(p, JSON_PATCH_INVALID,
-                "A patch can have at most 4096 operations; split it into several patches.");
+    return patch_fail(p, JSON_PATCH_INVALID,
+                      "A patch can have at most 4096 operations; split it into several patches.");
   if (json_type(operation) != JSON_OBJECT)
-    return fail(p, JSON_PATCH_INVALID, "A patch operation must be an object: {\"op\": ..., \"path\": ...}.");
+    return patch_fail(p, JSON_PATCH_INVALID,
+                      "A patch operation must be an object: {\"op\": ..., \"path\": ...}.");
   o->walker = walker_of(operation);
   memset(&o->members, 0, sizeof o->members);
   return go_to(p, PHASE_READ);
@@ -220,22 +119,22 @@ static enum json_patch_progress check_increment(struct json_patch *p) {
   const struct slice value = p->operations.members.value, from = p->operations.members.from;
   const struct slice min = p->operations.members.min, max = p->operations.members.max;
   if (!is_a(value, JSON_NUMBER))
-    return fail(p, JSON_PATCH_INVALID,
-                "\"value\" of an increment has to be a number, without quotes, such as -1.");
+    return patch_fail(p, JSON_PATCH_INVALID,
+                      "\"value\" of an increment has to be a number, without quotes, such as -1.");
   if (from.at != NULL && !is_a(from, JSON_NUMBER))
-    return fail(p, JSON_PATCH_INVALID,
-                "\"from\" of an increment has to be a number, without quotes, such as 0.");
+    return patch_fail(p, JSON_PATCH_INVALID,
+                      "\"from\" of an increment has to be a number, without quotes, such as 0.");
   if ((min.at != NULL && !is_a(min, JSON_NUMBER)) || (max.at != NULL && !is_a(max, JSON_NUMBER)))
-    return fail(p, JSON_PATCH_INVALID,
-                "\"min\" and \"max\" of an increment have to be numbers, without quotes, such as 0.");
+    return patch_fail(p, JSON_PATCH_INVALID,
+                      "\"min\" and \"max\" of an increment have to be numbers, without quotes, such as 0.");
   if (min.at != NULL && max.at != NULL && json_numbers_compare(min, max) > 0)
-    return fail(p, JSON_PATCH_NO_RANGE, "\"min\" of an increment must not be greater than \"max\".");
+    return patch_fail(p, JSON_PATCH_NO_RANGE, "\"min\" of an increment must not be greater than \"max\".");
   const struct slice given[] = {[INCREMENT_MIN] = min, [INCREMENT_MAX] = max, [INCREMENT_FROM] = from};
   for (enum increment_field field = 0; field < INCREMENT_FIELDS; field++) {
     const struct slice name = p->operations.members.misnamed[field];
     if (name.at == NULL || given[field].at != NULL) continue;
     mistake_explain_field(name, field, &p->advice);
-    return fail_with_advice(p);
+    return patch_fail_with_advice(p);
   }
   return JSON_PATCH_MORE;
 }
@@ -246,21 +145,23 @@ static enum json_patch_progress begin_operation(struct json_patch *p) {
   size_t type = is_a(o->members.op, JSON_STRING) ? 0 : OPERATION_TYPES;
   while (type < OPERATION_TYPES && !name_is(o->members.op, slice_of(operation_types[type].name))) type++;
   if (type == OPERATION_TYPES)
-    return fail(p, JSON_PATCH_INVALID,
-                "\"op\" has to be add, remove, replace, move, copy, test, increment, include or exclude.");
+    return patch_fail(
+        p, JSON_PATCH_INVALID,
+        "\"op\" has to be add, remove, replace, move, copy, test, increment, include or exclude.");
   o->type = (enum operation_type)type;
   if (!read_pointer(o->members.path, &o->path))
-    return fail(
+    return patch_fail(
         p, JSON_PATCH_INVALID,
         "\"path\" has to be a JSON pointer, such as \"/tags/0\"; start it with a slash, and write ~ as ~0.");
   if (operation_types[type].has_value && o->members.value.at == NULL)
-    return fail(p, JSON_PATCH_INVALID, "The operation's \"value\" is missing.");
+    return patch_fail(p, JSON_PATCH_INVALID, "The operation's \"value\" is missing.");
   if (type == OPERATION_INCREMENT && check_increment(p) == JSON_PATCH_FAILED) return JSON_PATCH_FAILED;
   if (p->rejects_mistakes && type != OPERATION_INCREMENT &&
       (is_a(o->members.min, JSON_NUMBER) || is_a(o->members.max, JSON_NUMBER)))
-    return fail(p, JSON_PATCH_INVALID,
-                "\"min\" and \"max\" apply only to \"op\":\"increment\". Use that operation, or leave the "
-                "limits out.");
+    return patch_fail(
+        p, JSON_PATCH_INVALID,
+        "\"min\" and \"max\" apply only to \"op\":\"increment\". Use that operation, or leave the "
+        "limits out.");
   o->merges = is_a(o->members.parents, JSON_TRUE) && is_a(o->members.merge, JSON_NUMBER) &&
               !operation_types[type].has_from;
   o->value = o->members.value;
@@ -273,14 +174,14 @@ static enum json_patch_progress begin_operation(struct json_patch *p) {
     return go_to(p, PHASE_FIND_PATH);
   }
   if (!read_pointer(o->members.from, &o->from))
-    return fail(p, JSON_PATCH_INVALID, "\"from\" has to be a JSON pointer, such as \"/tags/0\".");
+    return patch_fail(p, JSON_PATCH_INVALID, "\"from\" has to be a JSON pointer, such as \"/tags/0\".");
   /* No two pointers spell the same place: indexes have no zeros in front, and / and ~ have one escape each.
    */
   const struct slice from = slice_of_bytes(&o->from);
   if (type == OPERATION_MOVE && path.n > from.n && path.at[from.n] == '/' &&
       slice_equal(from, (struct slice){path.at, from.n}))
-    return fail(p, JSON_PATCH_INTO_ITSELF,
-                "A move operation cannot move a value into one of its own children.");
+    return patch_fail(p, JSON_PATCH_INTO_ITSELF,
+                      "A move operation cannot move a value into one of its own children.");
   locator_begin(&o->locator, &p->tree, from);
   return go_to(p, PHASE_FIND_FROM);
 }
@@ -327,12 +228,12 @@ static enum json_patch_progress find_from(struct json_patch *p, size_t *budget) 
   case FOUND_VALUE:
     return go_to(p, PHASE_TAKE);
   case FOUND_FREE:
-    return fail(p, JSON_PATCH_NO_TARGET,
-                "The document has no value at the location that the operation's \"from\" names.");
+    return patch_fail(p, JSON_PATCH_NO_TARGET,
+                      "The document has no value at the location that the operation's \"from\" names.");
   case FOUND_NOWHERE:
     break;
   }
-  return fail(p, JSON_PATCH_NO_TARGET, l->detail);
+  return patch_fail(p, JSON_PATCH_NO_TARGET, l->detail);
 }
 
 static enum json_patch_progress take(struct json_patch *p, size_t *budget) {
@@ -376,11 +277,11 @@ static enum json_patch_progress place(struct json_patch *p, struct slice value, 
     path_resized(&l->path, l->path.depth, bytes_before);
   }
   if (value_bytes(&tree->root) > o->bytes_max)
-    return fail(p, JSON_PATCH_TOO_LARGE, "The document would become too large.");
+    return patch_fail(p, JSON_PATCH_TOO_LARGE, "The document would become too large.");
   if (l->path.depth > 0) {
     const struct parts *parts = l->path.values[l->path.depth - 1]->parts;
     if (parts->is_object && parts->values > JSON_MEMBERS_MAX)
-      return fail(p, JSON_PATCH_TOO_MANY, "The patch would give an object too many fields.");
+      return patch_fail(p, JSON_PATCH_TOO_MANY, "The patch would give an object too many fields.");
   }
   return JSON_PATCH_MORE;
 }
@@ -389,9 +290,8 @@ static enum json_patch_progress put(struct json_patch *p, size_t *budget) {
   return place(p, p->operations.value, budget) == JSON_PATCH_FAILED ? JSON_PATCH_FAILED : next_operation(p);
 }
 
-/* Sets *object if the rules have a new object for the pointer, which has `depth` steps. */
-static enum json_patch_progress ask_for_object(struct json_patch *p, struct slice pointer, size_t depth,
-                                               struct slice *object, size_t *budget) {
+enum json_patch_progress patch_ask_for_object(struct json_patch *p, struct slice pointer, size_t depth,
+                                              struct slice *object, size_t *budget) {
   p->scratch.n = 0;
   if (!p->rules.append_new_object(p->rules.context, pointer, &p->scratch)) return JSON_PATCH_MORE;
   const size_t n = p->scratch.n;
@@ -402,9 +302,9 @@ static enum json_patch_progress ask_for_object(struct json_patch *p, struct slic
   budget_spend(budget, pointer.n + n / 4);
   p->new_object_bytes += n;
   if (p->new_object_bytes > p->bytes_max)
-    return fail(p, JSON_PATCH_TOO_LARGE, "The document would become too large.");
+    return patch_fail(p, JSON_PATCH_TOO_LARGE, "The document would become too large.");
   if (depth + skip.levels_max > JSON_DEPTH_MAX)
-    return fail(p, JSON_PATCH_TOO_DEEP, "The document would be nested too deeply.");
+    return patch_fail(p, JSON_PATCH_TOO_DEEP, "The document would be nested too deeply.");
   return JSON_PATCH_MORE;
 }
 
@@ -414,24 +314,24 @@ static enum json_patch_progress make_parent(struct json_patch *p, size_t *budget
   struct operations *o = &p->operations;
   struct locator *l = &o->locator;
   if (!is_a(o->members.parents, JSON_TRUE) || operation_types[o->type].has_from || l->path.depth == 0)
-    return fail(p, JSON_PATCH_NO_TARGET, l->detail);
+    return patch_fail(p, JSON_PATCH_NO_TARGET, l->detail);
 
   const bool is_field = l->path.values[l->path.depth - 1]->parts->is_object;
   const bool is_missing = l->part == NULL;
   const bool is_null = !is_missing && value_type(l->value) == JSON_NULL;
   const bool has_room = is_field ? is_missing || is_null : is_null && o->merges;
-  if (!has_room && !o->merges) return fail(p, JSON_PATCH_NO_TARGET, l->detail);
+  if (!has_room && !o->merges) return patch_fail(p, JSON_PATCH_NO_TARGET, l->detail);
   /* The client wrote a merge patch, so the error speaks of that and not of a pointer. */
   if (!has_room) return fail_to_merge(p, is_missing ? NO_ELEMENT : NO_OBJECT);
 
   if (l->path.depth == JSON_DEPTH_MAX)
-    return fail(p, JSON_PATCH_TOO_DEEP, "The document would be nested too deeply.");
+    return patch_fail(p, JSON_PATCH_TOO_DEEP, "The document would be nested too deeply.");
   struct slice object = slice_of("{}");
   if (p->rules.context != NULL) {
     struct slice pointer = slice_of_bytes(&o->path), rest = pointer;
     for (size_t i = 0; i < l->path.depth; i++) pointer_next_token(&rest, &p->scratch);
     pointer.n -= rest.n;
-    if (ask_for_object(p, pointer, l->path.depth, &object, budget) == JSON_PATCH_FAILED)
+    if (patch_ask_for_object(p, pointer, l->path.depth, &object, budget) == JSON_PATCH_FAILED)
       return JSON_PATCH_FAILED;
   }
   if (place(p, object, budget) == JSON_PATCH_FAILED) return JSON_PATCH_FAILED;
@@ -463,14 +363,14 @@ static enum json_patch_progress increment(struct json_patch *p, bool exists, siz
   struct slice there = {0}, number = o->members.from;
   if (exists) {
     const enum json_type type = value_type(l->value);
-    if (type != JSON_NUMBER) return fail(p, JSON_PATCH_NO_NUMBER, no_numbers[type]);
+    if (type != JSON_NUMBER) return patch_fail(p, JSON_PATCH_NO_NUMBER, no_numbers[type]);
     there = number = l->value->text;
   } else if (!l->path.values[l->path.depth - 1]->parts->is_object) {
     /* A new element would have no name by which the next increment finds it. */
-    return fail(p, JSON_PATCH_NO_TARGET,
-                "The array has no such element; add the element before you increment it.");
+    return patch_fail(p, JSON_PATCH_NO_TARGET,
+                      "The array has no such element; add the element before you increment it.");
   } else if (number.at == NULL) {
-    return fail(
+    return patch_fail(
         p, JSON_PATCH_NO_TARGET,
         "The field to increment does not exist; give the operation an initial value, such as \"from\": 0.");
   }
@@ -478,16 +378,16 @@ static enum json_patch_progress increment(struct json_patch *p, bool exists, siz
   _Static_assert(JSON_SUM_DIGITS_MAX == 1000, "the sentence says so");
   o->computed.n = 0;
   if (!json_numbers_add(number, o->value, &o->computed))
-    return fail(p, JSON_PATCH_NO_NUMBER,
-                "Cannot increment: each number and the sum must have at most 1000 digits when written "
-                "without an exponent.");
+    return patch_fail(p, JSON_PATCH_NO_NUMBER,
+                      "Cannot increment: each number and the sum must have at most 1000 digits when written "
+                      "without an exponent.");
   const struct slice sum = slice_of_bytes(&o->computed);
   budget_spend(budget, number.n + o->value.n + sum.n + min.n + max.n);
   const bool is_below = min.at != NULL && json_numbers_compare(sum, min) < 0;
   if (is_below || (max.at != NULL && json_numbers_compare(sum, max) > 0)) {
-    fail(p, JSON_PATCH_OUT_OF_RANGE,
-         is_below ? "The incremented number would be below \"min\"."
-                  : "The incremented number would be above \"max\".");
+    patch_fail(p, JSON_PATCH_OUT_OF_RANGE,
+               is_below ? "The incremented number would be below \"min\"."
+                        : "The incremented number would be above \"max\".");
     p->fault.number = there;
     p->fault.limit = is_below ? min : max;
     return JSON_PATCH_FAILED;
@@ -511,8 +411,8 @@ static enum json_patch_progress begin_set_operation(struct json_patch *p, bool e
   const struct locator *l = &o->locator;
   if (exists && value_type(l->value) == JSON_ARRAY) return go_to(p, PHASE_TAKE_TESTED);
   if (exists ? value_type(l->value) != JSON_NULL : !l->path.values[l->path.depth - 1]->parts->is_object)
-    return fail(p, JSON_PATCH_NO_TARGET,
-                "The path of an include or exclude must name an array, such as \"/tags\".");
+    return patch_fail(p, JSON_PATCH_NO_TARGET,
+                      "The path of an include or exclude must name an array, such as \"/tags\".");
   if (o->type == OPERATION_EXCLUDE) return next_operation(p);
   o->computed.n = 0;
   bytes_append_string(&o->computed, "[");
@@ -542,12 +442,12 @@ static enum json_patch_progress find_path(struct json_patch *p, size_t *budget) 
   if (found == FOUND_FREE && o->merges) {
     const struct locator *l = &o->locator;
     if (!l->path.values[l->path.depth - 1]->parts->is_object) return fail_to_merge(p, NO_ELEMENT);
-    if (l->path.depth == 1 && is_undeclared_dotted_name(p, slice_of_bytes(&l->token), budget)) {
+    if (l->path.depth == 1 && patch_rejects_dotted_name(p, slice_of_bytes(&l->token), budget)) {
       o->name.n = 0;
       name_quote(slice_of_bytes(&l->token), &o->name);
       const struct walker field = {.item = {.name = slice_of_bytes(&o->name), .value = slice_of("...")}};
       mistake_explain_path(&field, 1, &p->advice);
-      return fail_with_advice(p);
+      return patch_fail_with_advice(p);
     }
   }
 
@@ -555,14 +455,14 @@ static enum json_patch_progress find_path(struct json_patch *p, size_t *budget) 
   if (o->type == OPERATION_INCLUDE || o->type == OPERATION_EXCLUDE)
     return begin_set_operation(p, found == FOUND_VALUE);
   if (found == FOUND_FREE && o->type != OPERATION_ADD && !operation_types[o->type].has_from)
-    return fail(p, JSON_PATCH_NO_TARGET,
-                "The document has no value at the location that the operation's \"path\" names.");
+    return patch_fail(p, JSON_PATCH_NO_TARGET,
+                      "The document has no value at the location that the operation's \"path\" names.");
   if (o->type == OPERATION_TEST) return go_to(p, PHASE_TAKE_TESTED);
   if (o->type == OPERATION_REMOVE) {
     if (o->locator.path.depth == 0)
-      return fail(p, JSON_PATCH_NO_TARGET, "A patch cannot remove the whole document; use DELETE.");
+      return patch_fail(p, JSON_PATCH_NO_TARGET, "A patch cannot remove the whole document; use DELETE.");
     if (o->merges && !o->locator.path.values[o->locator.path.depth - 1]->parts->is_object)
-      return fail(p, JSON_PATCH_NO_TARGET, NULL_FOR_ELEMENT);
+      return patch_fail(p, JSON_PATCH_NO_TARGET, NULL_FOR_ELEMENT);
     if (p->rejects_mistakes && may_choose(o)) return go_to(p, PHASE_TAKE_TESTED);
     remove_found(&o->locator);
     return next_operation(p);
@@ -582,7 +482,7 @@ static enum json_patch_progress measure(struct json_patch *p, size_t *budget) {
   budget_spend(budget, (size_t)(o->measured - from) / 4);
   if (!is_all) return JSON_PATCH_MORE;
   if (o->locator.path.depth + o->skip.levels_max > JSON_DEPTH_MAX)
-    return fail(p, JSON_PATCH_TOO_DEEP, "The document would be nested too deeply.");
+    return patch_fail(p, JSON_PATCH_TOO_DEEP, "The document would be nested too deeply.");
   return put(p, budget);
 }
 
@@ -612,7 +512,7 @@ static enum json_patch_progress remove_other(struct json_patch *p) {
     return next_operation(p);
   }
   mistake_explain_remove(slice_of_bytes(&o->path), o->value, false, &p->advice);
-  return fail_with_advice(p);
+  return patch_fail_with_advice(p);
 }
 
 static enum json_patch_progress end_seek(struct json_patch *p) {
@@ -620,7 +520,7 @@ static enum json_patch_progress end_seek(struct json_patch *p) {
   if (o->type == OPERATION_REMOVE) {
     if (!o->has_element) return remove_other(p);
     mistake_explain_remove(slice_of_bytes(&o->path), o->value, true, &p->advice);
-    return fail_with_advice(p);
+    return patch_fail_with_advice(p);
   }
   if (o->has_element == (o->type == OPERATION_INCLUDE)) return next_operation(p); /* nothing to change */
   if (o->type == OPERATION_INCLUDE) {
@@ -666,8 +566,8 @@ static enum json_patch_progress test(struct json_patch *p, size_t *budget) {
     break;
   }
   if (o->type == OPERATION_TEST)
-    return fail(p, JSON_PATCH_TEST_FAILED,
-                "The document's value differs from the value in the test operation.");
+    return patch_fail(p, JSON_PATCH_TEST_FAILED,
+                      "The document's value differs from the value in the test operation.");
   return value_type(o->locator.value) == JSON_ARRAY ? begin_seek(p) : remove_other(p);
 }
 
@@ -686,214 +586,6 @@ static enum json_patch_progress operate(struct json_patch *p, size_t *budget) {
     budget_spend(budget, 1);
   }
   return progress;
-}
-
-/* ---- JSON Merge Patch ---- */
-
-/* Begins to merge an object of the patch into an object of the tree. */
-static void descend(struct merger *m, struct value *object, struct slice patch) {
-  assert(m->path.depth < JSON_DEPTH_MAX);
-  m->members[m->path.depth] = walker_of(patch);
-  m->path.values[m->path.depth++] = object;
-}
-
-/* The value has the patch's own text now, or has just been found to have it. */
-static void expect_nulls(struct merger *m, struct value *value) {
-  if (json_type(value->text) == JSON_OBJECT) m->fresh = value;
-}
-
-/* Merges an object of the patch's own text with itself, if there is a null in it. That removes the members
- * that are null, and keeps the spelling of the rest. (RFC 7396, section 2, merges it into an empty object.)
- * Objects come in the order of the text, so no byte is searched twice. False: there is more to do. */
-static bool clear_nulls(struct merger *m, size_t *budget) {
-  enum { SOUGHT_BYTES_MAX = 4096 }; /* in one step */
-  static const char null[] = "null";
-  const struct slice object = m->fresh->text;
-  const char *end = object.at + object.n; /* no "null" reaches over it */
-  if (m->null < object.at) m->null = object.at;
-  while (m->null < end) {
-    const size_t left = (size_t)(end - m->null), n = left < SOUGHT_BYTES_MAX ? left : SOUGHT_BYTES_MAX;
-    if (*budget == 0) return false;
-    budget_spend(budget, 1 + n / 8);
-    const char *found = memmem(m->null, n, null, sizeof null - 1);
-    m->null = found != NULL ? found : m->null + (n < left ? n - (sizeof null - 2) : n);
-    if (found != NULL) break;
-  }
-  if (m->null < end) descend(m, m->fresh, object);
-  m->fresh = NULL;
-  return true;
-}
-
-/* True if a name that the innermost object lacks is meant as a path. At the top, a dot suffices. Further down
- * are the keys of maps, such as host names, so the name must lead into an object or array beside it. */
-static bool is_path(const struct json_patch *p, struct slice name, size_t *budget) {
-  const struct path *path = &p->merger.path;
-  const struct parts *object = path->values[path->depth - 1]->parts;
-  if (path->depth == 1 && p->names.is_declared != NULL && memchr(name.at, '.', name.n) != NULL)
-    return is_undeclared_dotted_name(p, name, budget);
-
-  const struct slice first = mistake_first_step(name);
-  if (first.n == 0) return false;
-  const struct part *part = parts_member(object, first, name_hash_decoded(first, p->seed), budget);
-  if (part == NULL) return false;
-  const char next = name.at[first.n + 1];
-  return value_type(&part->value) == JSON_OBJECT ||
-         (value_type(&part->value) == JSON_ARRAY && next >= '0' && next <= '9');
-}
-
-/* Returns the pointer to the current member of the patch. */
-static struct slice current_pointer(struct json_patch *p, size_t *budget) {
-  p->pointer.n = 0;
-  for (size_t i = 0; i < p->merger.path.depth; i++) {
-    p->scratch.n = 0;
-    json_decode(p->merger.members[i].item.name, &p->scratch);
-    pointer_append_token(&p->pointer, slice_of_bytes(&p->scratch));
-  }
-  budget_spend(budget, 4 * p->pointer.n);
-  return slice_of_bytes(&p->pointer);
-}
-
-/* Fails, and names the current member of the patch. */
-static enum json_patch_progress fail_at_member(struct json_patch *p, const char *detail, size_t *budget) {
-  name_quote(current_pointer(p, budget), &p->advice);
-  fail(p, JSON_PATCH_NO_TARGET, detail);
-  p->fault.path = slice_of_bytes(&p->advice);
-  return JSON_PATCH_FAILED;
-}
-
-/* The part has just got a value of the patch. If the rules have a new object there, it is merged into that.
- */
-static enum json_patch_progress begin_new_value(struct json_patch *p, struct part *part, size_t *budget) {
-  struct merger *m = &p->merger;
-  const struct slice patch = part->value.text;
-  struct slice object = {0};
-  if (p->rules.context != NULL && json_type(patch) == JSON_OBJECT &&
-      ask_for_object(p, current_pointer(p, budget), m->path.depth, &object, budget) == JSON_PATCH_FAILED)
-    return JSON_PATCH_FAILED;
-  if (object.n == 0) {
-    expect_nulls(m, &part->value);
-  } else {
-    parts_replace(m->path.values[m->path.depth - 1]->parts, part, object);
-    descend(m, &part->value, patch);
-  }
-  return JSON_PATCH_MORE;
-}
-
-/* Merges a value of the patch, which is no removal, into a field or element of the innermost open value. */
-static enum json_patch_progress merge_part(struct json_patch *p, struct part *part, struct slice patch,
-                                           size_t *budget) {
-  struct merger *m = &p->merger;
-  const enum json_type type = json_type(patch) == JSON_OBJECT ? value_type(&part->value) : JSON_NULL;
-  if (part->value.parts == NULL && part->value.text.at == patch.at) { /* merged with itself */
-    expect_nulls(m, &part->value);
-  } else if (type == JSON_OBJECT) {
-    descend(m, &part->value, patch);
-  } else if (type != JSON_NULL && p->rejects_mistakes) {
-    /* The RFC would replace the value, although the patch seems to change only a part of it. */
-    if (type != JSON_ARRAY) return fail_at_member(p, NO_OBJECT, budget);
-    if (!json_merge_names_positions(patch, budget)) return fail_at_member(p, NO_ELEMENT, budget);
-    descend(m, &part->value, patch);
-  } else {
-    parts_replace(m->path.values[m->path.depth - 1]->parts, part, patch);
-    return begin_new_value(p, part, budget);
-  }
-  return JSON_PATCH_MORE;
-}
-
-static enum json_patch_progress merge_element(struct json_patch *p, struct slice name, struct slice patch,
-                                              size_t *budget) {
-  struct merger *m = &p->merger;
-  const size_t depth = m->path.depth;
-  const struct value *array = m->path.values[depth - 1];
-  size_t index;
-  if (!pointer_token_index((struct slice){name.at + 1, name.n - 2}, &index))
-    return JSON_PATCH_MORE; /* the mark */
-  if (json_type(patch) == JSON_NULL) return fail(p, JSON_PATCH_NO_TARGET, NULL_FOR_ELEMENT);
-  if (index >= array->parts->values) return fail_at_member(p, NO_ELEMENT, budget);
-  struct part *part = parts_element(&p->tree, array->parts, index, budget);
-  m->is_seeking = part == NULL;
-  if (part == NULL) return JSON_PATCH_MORE;
-  const size_t bytes_before = value_bytes(array);
-  const enum json_patch_progress progress = merge_part(p, part, patch, budget);
-  path_resized(&m->path, depth, bytes_before);
-  return progress;
-}
-
-static enum json_patch_progress merge_member(struct json_patch *p, struct slice name, struct slice patch,
-                                             size_t *budget) {
-  struct merger *m = &p->merger;
-  const size_t depth = m->path.depth;
-  const struct value *object = m->path.values[depth - 1];
-  const size_t bytes_before = value_bytes(object);
-  struct parts *parts = object->parts;
-  m->name.n = 0;
-  json_decode(name, &m->name);
-  const struct slice decoded = slice_of_bytes(&m->name);
-  const uint32_t hash = name_hash_decoded(decoded, p->seed);
-  struct part *part = parts_member(parts, decoded, hash, budget);
-  if (part == NULL && p->rejects_mistakes && is_path(p, decoded, budget)) {
-    mistake_explain_path(m->members, depth, &p->advice);
-    return fail_with_advice(p);
-  }
-
-  enum json_patch_progress progress = JSON_PATCH_MORE;
-  bool removes = json_type(patch) == JSON_NULL;
-  if (removes && p->rules.context != NULL)
-    removes = !p->rules.stores_null(p->rules.context, current_pointer(p, budget));
-  if (removes) {
-    if (part != NULL) parts_remove(parts, part);
-  } else if (part == NULL) {
-    part = parts_append_member(&p->tree, parts, name, hash, patch, budget);
-    progress = begin_new_value(p, part, budget);
-  } else {
-    progress = merge_part(p, part, patch, budget);
-  }
-  path_resized(&m->path, depth, bytes_before);
-  return progress;
-}
-
-static enum json_patch_progress merge(struct json_patch *p, size_t *budget) {
-  struct merger *m = &p->merger;
-  while (m->fresh != NULL || m->path.depth > 0) {
-    if (m->fresh != NULL) {
-      if (!clear_nulls(m, budget)) return JSON_PATCH_MORE;
-      continue;
-    }
-    struct value *object = m->path.values[m->path.depth - 1];
-    struct walker *members = &m->members[m->path.depth - 1];
-    if (!value_open(&p->tree, object, budget)) return JSON_PATCH_MORE;
-    switch (m->is_seeking ? WALKED_ITEM : walker_next(members, budget)) {
-    case WALKED_MORE:
-      return JSON_PATCH_MORE;
-    case WALKED_ITEM: {
-      const struct item *item = &members->item;
-      const enum json_patch_progress progress = object->parts->is_object
-                                                    ? merge_member(p, item->name, item->value, budget)
-                                                    : merge_element(p, item->name, item->value, budget);
-      if (progress == JSON_PATCH_FAILED || m->is_seeking) return progress;
-      break;
-    }
-    case WALKED_ALL:
-      /* Nulls further on in the patch may make room, so members are counted at the end of an object. */
-      if (object->parts->is_object && object->parts->values > JSON_MEMBERS_MAX)
-        return fail(p, JSON_PATCH_TOO_MANY, "The patch would give an object too many fields.");
-      m->path.depth--;
-    }
-  }
-  return JSON_PATCH_DONE;
-}
-
-bool json_merge_names_positions(struct slice object, size_t *budget) {
-  struct slice name, value;
-  bool has_position = false;
-  for (struct json_cursor cursor = json_open(object); json_next_member(&cursor, &name, &value);) {
-    size_t index;
-    budget_spend(budget, 1 + (name.n + value.n) / 4);
-    if (slice_is(name, JSON_MERGE_ELEMENTS) && json_type(value) == JSON_NULL) continue;
-    if (!pointer_token_index((struct slice){name.at + 1, name.n - 2}, &index)) return false;
-    has_position = true;
-  }
-  return has_position;
 }
 
 /* ---- Both ---- */
@@ -918,14 +610,7 @@ struct json_patch *json_patch_new(enum json_patch_kind kind, struct slice docume
     if (o->is_array) o->rest = walker_of(patch);
     return p;
   }
-  p->merger.members = p->merged_members;
-  p->merger.null = patch.at;
-  if (json_type(patch) == JSON_OBJECT && json_type(document) == JSON_OBJECT) {
-    descend(&p->merger, &p->tree.root, patch);
-  } else {
-    p->tree.root = (struct value){.text = patch};
-    expect_nulls(&p->merger, &p->tree.root);
-  }
+  patch_begin_merge(p, document, patch);
   return p;
 }
 
@@ -959,7 +644,7 @@ enum json_patch_progress json_patch_step(struct json_patch *p, size_t *budget) {
   const size_t before = *budget;
   enum json_patch_progress progress = JSON_PATCH_DONE;
   if (!p->changed) {
-    progress = p->kind == JSON_PATCH ? operate(p, budget) : merge(p, budget);
+    progress = p->kind == JSON_PATCH ? operate(p, budget) : patch_merge(p, budget);
     if (progress == JSON_PATCH_DONE && value_bytes(&p->tree.root) > p->bytes_max) {
       p->fault = (struct json_patch_fault){.kind = JSON_PATCH_TOO_LARGE,
                                            .detail = "The document would become too large."};
