@@ -177,7 +177,10 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         ],
         "filters": [pytest("cluster/data/test_random_filters.py", FILTERS=size("QUERIES", scaled(20_000)))],
         "joins": [pytest("cluster/data/test_random_joins.py", JOINS=f"{size('QUERIES', scaled(10_000))} postgres")],
-        "reports": [pytest("cluster/data/test_random_reports.py", REPORTS=size("QUERIES", scaled(10_000)))],
+        "reports": [
+            pytest("cluster/data/test_random_reports.py", REPORTS=size("QUERIES", scaled(10_000))),
+            pytest("cluster/data/test_random_computes.py", REPORTS=size("QUERIES", scaled(2_000))),
+        ],
         "filling": [
             *part(
                 "large",

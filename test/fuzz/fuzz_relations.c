@@ -41,7 +41,12 @@ static void write_filter(struct fuzz_input *in, unsigned depth, struct bytes *ou
 static void write_joins(struct fuzz_input *in, unsigned depth, struct bytes *out) {
   static const char *const kinds[] = {"count", "one", "first", "many"}, *const totals[] = {"sum", "avg",
                                                                                            "min", "max"};
-  static const char *const totalled[] = {",'of':'n'", ",'of':'l'", ",'of':'l.r'", ",'of':'/l/0'"};
+  static const char *const totalled[] = {",'of':'n'",
+                                         ",'of':'l'",
+                                         ",'of':'l.r'",
+                                         ",'of':'/l/0'",
+                                         ",'of':{'if':[{'r':{'prefix':'1'}},'n',null]}",
+                                         ",'of':{'if':[{'l.r':{'lt':9}},1,'n']}"};
   static const char *const options[] = {"", ",'fields':['id','j','k.n']", ",'sort':'-n'",
                                         ",'sort':'n,id','limit':2"};
   const unsigned n = depth < DEPTH_MAX ? fuzz_byte(in) % 3U : 0;
@@ -66,10 +71,18 @@ static void write_expression(struct fuzz_input *in, unsigned depth, struct bytes
     append_json(out, CHOOSE(in, operands));
     return;
   }
-  append_json(out, CHOOSE(in, operators));
+  const unsigned choice = fuzz_byte(in) % 6U;
+  append_json(out, choice == 0 ? "{'if':[" : choice == 1 ? "{'round':[" : CHOOSE(in, operators));
+  if (choice == 0) {
+    write_filter(in, DEPTH_MAX - 1, out);
+    append_json(out, ",");
+  }
   write_expression(in, depth + 1, out);
   append_json(out, ",");
-  write_expression(in, depth + 1, out);
+  if (choice == 1)
+    bytes_printf(out, "%d", fuzz_byte(in) % 96 - 48);
+  else
+    write_expression(in, depth + 1, out);
   append_json(out, "]}");
 }
 

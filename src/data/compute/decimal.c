@@ -219,6 +219,19 @@ bool decimal_multiply(struct decimal *d, struct decimal factor) {
   return true;
 }
 
+bool decimal_round(struct decimal *d, int digits) {
+  assert(digits >= -DECIMAL_DIGITS_MAX && digits <= DECIMAL_DIGITS_MAX);
+  const size_t dropped = (size_t)(DECIMAL_DIGITS_MAX - digits), lowest = dropped / LIMB_DIGITS;
+  const bool is_negative = take_sign(d);
+  if (dropped > 0) add_digit(d, (int64_t)dropped - 1, 5, 1);
+  carry_limbs(d);
+
+  memset(d->limbs, 0, lowest * sizeof *d->limbs);
+  d->limbs[lowest] -= d->limbs[lowest] % powers[dropped % LIMB_DIGITS];
+  if (is_negative) negate(d);
+  return decimal_fits(d);
+}
+
 /* Writes the digits of the sum's magnitude, highest first, into zeroed `digits`. True: the sum is negative.
  */
 static bool spell_out(struct decimal *d, uint8_t digits[SUM_DIGITS]) {

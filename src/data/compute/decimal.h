@@ -36,10 +36,13 @@ void decimal_add(struct decimal *, const struct decimal *other);
 /* Takes out numbers that are added before or afterwards. The count wraps around meanwhile. */
 void decimal_subtract(struct decimal *, const struct decimal *other);
 
-/* These return false if the result has too many digits before the decimal point. A product is rounded half
- * away from zero. Neither looks at the counts. */
+/* These return false if the result has too many digits before the decimal point. They round a half
+ * away from zero, and do not look at the counts. */
 bool decimal_fits(struct decimal *);
 bool decimal_multiply(struct decimal *, struct decimal factor);
+/* Keeps so many digits behind the decimal point, which are between -DECIMAL_DIGITS_MAX and
+ * DECIMAL_DIGITS_MAX. */
+bool decimal_round(struct decimal *, int digits);
 
 /* Both write a JSON number without an exponent and without zeros at the end of its fraction, and a NUL. */
 void decimal_write_sum(struct decimal, char text[DECIMAL_TEXT_BYTES]);

@@ -150,3 +150,14 @@ bool number_multiply(struct number *n, const struct number *other) {
   }
   return close_unless(decimal_multiply(make_long(n), decimal_of(other)), n);
 }
+
+bool number_round(struct number *n, int digits) {
+  if (n->decimal != NULL || digits < 0) return close_unless(decimal_round(make_long(n), digits), n);
+  if (n->scale <= (uint32_t)digits) return true;
+
+  /* The remainder has the number's sign, so twice the remainder rounds away from zero. */
+  const int64_t unit = powers[n->scale - (uint32_t)digits];
+  n->units = n->units / unit + 2 * (n->units % unit) / unit;
+  n->scale = (uint32_t)digits;
+  return true;
+}

@@ -1,4 +1,4 @@
-/* Exact arithmetic with JSON numbers, for computed fields and the totals of joins.
+/* Exact arithmetic with JSON numbers, for expressions and the totals of joins.
  *
  * Most numbers fit an integer with a scale. Any other becomes a struct decimal, and has its limits: 45 digits
  * before the point, and 45 after it. The result never depends on which form a number has.
@@ -38,6 +38,8 @@ static inline void number_copy(struct number *n, const struct number *from) {
 bool number_add(struct number *, const struct number *other);
 bool number_subtract(struct number *, const struct number *other);
 bool number_multiply(struct number *, const struct number *other);
+/* Rounds as decimal_round() does. */
+bool number_round(struct number *, int digits);
 /* Adds it as decimal_add_number() would add its text. */
 void number_add_to_sum(const struct number *, struct decimal *sum);
 

@@ -54,6 +54,11 @@ static bool is_written_by_operations(struct slice patch, struct json_path path) 
   return is_written;
 }
 
+bool patch_writes_path(struct slice patch, struct json_path path) {
+  return json_type(patch) == JSON_ARRAY ? is_written_by_operations(patch, path)
+                                        : is_written_by_merge(patch, path);
+}
+
 /* ---- Marking a change ---- */
 
 enum { SEARCH_UNITS = FILTER_CONDITIONS_MAX /* for find_use() */ };
@@ -129,8 +134,7 @@ static bool patch_writes(struct marking *m, struct json_path path) {
   /* This work cannot pause. Beyond the limit, a field counts as not written, which can only refuse more. */
   if (m->patch.n == 0 || m->units > UNITS_MAX) return false;
   m->units += m->patch.n / BYTES_PER_UNIT;
-  return json_type(m->patch) == JSON_ARRAY ? is_written_by_operations(m->patch, path)
-                                           : is_written_by_merge(m->patch, path);
+  return patch_writes_path(m->patch, path);
 }
 
 /* Returns true if the field's name may be wrong. A patch that writes the field shows that it is new. */

@@ -13,6 +13,8 @@
 /* Marks a finished query for a change. `patch` is validated JSON, or empty for a delete. Returns the units of
  * work. */
 size_t query_mark_ambiguities(struct query *, struct slice patch);
+/* Returns true if a patch, which is validated JSON, writes the field, a part of it, or a value around it. */
+bool patch_writes_path(struct slice patch, struct json_path);
 /* Marks a finished query for a list that is read in pages, and makes its scans end at an ambiguous match. A
  * client may ask for each page with the last value of the page before as its bound. It would miss documents
  * if the bound compared by value, and the order by bytes. */

@@ -22,6 +22,7 @@ static const struct {
     [OPERATION_INCREMENT] = {"increment", true, false},
     [OPERATION_INCLUDE] = {"include", true, false},
     [OPERATION_EXCLUDE] = {"exclude", true, false},
+    [OPERATION_COMPUTE] = {"compute", true, false},
 };
 enum { OPERATION_TYPES = sizeof operation_types / sizeof operation_types[0] };
 
@@ -147,7 +148,7 @@ static enum json_patch_progress begin_operation(struct json_patch *p) {
   if (type == OPERATION_TYPES)
     return patch_fail(
         p, JSON_PATCH_INVALID,
-        "\"op\" has to be add, remove, replace, move, copy, test, increment, include or exclude.");
+        "\"op\" has to be add, remove, replace, move, copy, test, increment, include, exclude or compute.");
   o->type = (enum operation_type)type;
   if (!read_pointer(o->members.path, &o->path))
     return patch_fail(
@@ -168,6 +169,7 @@ static enum json_patch_progress begin_operation(struct json_patch *p) {
   o->levels_max = JSON_DEPTH_MAX - 2; /* the value is in an object in an array */
   if (p->rules.context != NULL) o->levels_max = JSON_DEPTH_MAX;
 
+  if (type == OPERATION_COMPUTE) return go_to(p, PHASE_TAKE_ALL);
   const struct slice path = slice_of_bytes(&o->path);
   if (!operation_types[type].has_from) {
     locator_begin(&o->locator, &p->tree, path);
@@ -261,8 +263,8 @@ static enum json_patch_progress place(struct json_patch *p, struct slice value, 
     struct value *around = l->path.values[l->path.depth - 1];
     struct parts *parts = around->parts;
     const size_t bytes_before = value_bytes(around);
-    const bool replaces =
-        o->type == OPERATION_REPLACE || o->type == OPERATION_INCREMENT || (o->merges && l->part != NULL);
+    const bool replaces = o->type == OPERATION_REPLACE || o->type == OPERATION_INCREMENT ||
+                          o->type == OPERATION_COMPUTE || (o->merges && l->part != NULL);
     if (!parts->is_object && !replaces) {
       parts_insert_element(tree, parts, l->part, value);
     } else if (l->part != NULL) {
@@ -396,12 +398,39 @@ static enum json_patch_progress increment(struct json_patch *p, bool exists, siz
   return put(p, budget);
 }
 
-/* Continues the operation as an add or a replace at o->path. */
+/* Continues the operation as one of that type at o->path. */
 static enum json_patch_progress continue_as(struct json_patch *p, enum operation_type type) {
   struct operations *o = &p->operations;
   o->type = type;
   locator_begin(&o->locator, &p->tree, slice_of_bytes(&o->path));
   return go_to(p, PHASE_FIND_PATH);
+}
+
+static enum json_patch_progress take_all(struct json_patch *p, size_t *budget) {
+  if (p->evaluator == NULL)
+    return patch_fail(p, JSON_PATCH_NOT_COMPUTED, "Only a node evaluates expressions.");
+  if (!writer_step(&p->writer, &p->tree.root, &p->tree.arena, budget)) return JSON_PATCH_MORE;
+  p->operations.computed.n = 0;
+  return go_to(p, PHASE_EVALUATE);
+}
+
+static enum json_patch_progress evaluate(struct json_patch *p, size_t *budget) {
+  struct operations *o = &p->operations;
+  const enum json_patch_progress progress =
+      p->evaluator->step(p->evaluator, o->members.value, p->tree.root.text, &o->computed, budget);
+  if (progress == JSON_PATCH_FAILED)
+    return patch_fail(p, JSON_PATCH_NOT_COMPUTED, "The expression has failed.");
+  if (progress == JSON_PATCH_MORE) return progress;
+  use_computed_value(p);
+  return continue_as(p, OPERATION_COMPUTE);
+}
+
+/* `exists`: there is a value at the path; else there is a place for it. */
+static enum json_patch_progress put_computed(struct json_patch *p, bool exists, size_t *budget) {
+  const struct path *around = &p->operations.locator.path;
+  if (exists || around->values[around->depth - 1]->parts->is_object) return put(p, budget);
+  return patch_fail(p, JSON_PATCH_NO_TARGET,
+                    "The array has no such element; add the element before you compute it.");
 }
 
 /* Begins an include or exclude. A missing field counts as an empty array, and so does null, which typed
@@ -452,6 +481,7 @@ static enum json_patch_progress find_path(struct json_patch *p, size_t *budget) 
   }
 
   if (o->type == OPERATION_INCREMENT) return increment(p, found == FOUND_VALUE, budget);
+  if (o->type == OPERATION_COMPUTE) return put_computed(p, found == FOUND_VALUE, budget);
   if (o->type == OPERATION_INCLUDE || o->type == OPERATION_EXCLUDE)
     return begin_set_operation(p, found == FOUND_VALUE);
   if (found == FOUND_FREE && o->type != OPERATION_ADD && !operation_types[o->type].has_from)
@@ -579,6 +609,7 @@ static enum json_patch_progress operate(struct json_patch *p, size_t *budget) {
       [PHASE_TAKE] = take,           [PHASE_FIND_PATH] = find_path,
       [PHASE_MEASURE] = measure,     [PHASE_TAKE_TESTED] = take_tested,
       [PHASE_TEST] = test,           [PHASE_SEEK] = seek,
+      [PHASE_TAKE_ALL] = take_all,   [PHASE_EVALUATE] = evaluate,
   };
   enum json_patch_progress progress = JSON_PATCH_MORE;
   while (progress == JSON_PATCH_MORE && *budget > 0) {
@@ -638,6 +669,10 @@ void json_patch_reject_dotted_names(struct json_patch *p, struct json_patch_name
 
 void json_patch_set_rules(struct json_patch *p, struct json_patch_rules rules) {
   p->rules = rules;
+}
+
+void json_patch_set_evaluator(struct json_patch *p, struct json_patch_evaluator *evaluator) {
+  p->evaluator = evaluator;
 }
 
 enum json_patch_progress json_patch_step(struct json_patch *p, size_t *budget) {

@@ -1,6 +1,6 @@
 /* Patches of JSON documents, on texts: JSON Patch (RFC 6902) with the further operations "increment",
- * "include" and "exclude", and JSON Merge Patch (RFC 7396). An operation with "parents":true first makes an
- * object of each missing or null field that its path leads through.
+ * "include", "exclude" and "compute", and JSON Merge Patch (RFC 7396). An operation with "parents":true first
+ * makes an object of each missing or null field that its path leads through.
  *
  * With json_patch_reject_mistakes(), an object of a merge patch merges only into an object, null or nothing.
  * If it has only positions, as in {"lines":{"1":{"n":3}}}, it also merges into an array's existing elements.
@@ -42,6 +42,7 @@ enum json_patch_fault_kind {
   JSON_PATCH_NO_NUMBER,    /* "increment" of something else, or of numbers with too many digits */
   JSON_PATCH_NO_RANGE,     /* its "min" is above its "max" */
   JSON_PATCH_OUT_OF_RANGE, /* the sum would be below its "min" or above its "max" */
+  JSON_PATCH_NOT_COMPUTED, /* the evaluator of a "compute" has failed, or there is none */
   JSON_PATCH_INTO_ITSELF,  /* "move" of a value into one of its own parts */
   JSON_PATCH_TOO_LARGE,    /* the result would have more than result_bytes_max */
   JSON_PATCH_TOO_DEEP,     /* over JSON_DEPTH_MAX */
@@ -103,6 +104,15 @@ struct json_patch_rules {
 };
 /* Gives a new patch such rules. The value of each operation may then have JSON_DEPTH_MAX levels. */
 void json_patch_set_rules(struct json_patch *, struct json_patch_rules);
+
+/* This module knows no expressions, so the caller finds the values of "compute". */
+struct json_patch_evaluator {
+  /* Appends a number, and returns DONE. After MORE, the next call has the same texts. */
+  enum json_patch_progress (*step)(struct json_patch_evaluator *, struct slice expression,
+                                   struct slice document, struct bytes *number, size_t *budget);
+};
+/* The evaluator must outlive a new patch. */
+void json_patch_set_evaluator(struct json_patch *, struct json_patch_evaluator *);
 
 /* Does about *budget units of work and takes them off the budget, as json_checker_step() does. Called again
  * while it returns MORE; any budget but 0 makes progress. The last step may take JSON_STEP_UNITS_MAX more

@@ -15,6 +15,7 @@ enum operation_type {
   OPERATION_INCREMENT, /* not in the RFC: adds to the number there, or to "from", within limits */
   OPERATION_INCLUDE,   /* not in the RFC: appends the value to an array, unless an element equals it */
   OPERATION_EXCLUDE,   /* not in the RFC: removes all elements of an array that equal the value */
+  OPERATION_COMPUTE,   /* not in the RFC: stores the result of an expression */
 };
 
 /* An operation begins with NEXT and ends by going back to it. Each phase may take several slices. */
@@ -24,6 +25,8 @@ enum phase {
   PHASE_READ,        /* read the members of the operation */
   PHASE_FIND_FROM,   /* follow the "from" of a move or copy */
   PHASE_TAKE,        /* make the value there text */
+  PHASE_TAKE_ALL,    /* make the document text, for a compute */
+  PHASE_EVALUATE,    /* find the value of its expression */
   PHASE_FIND_PATH,   /* follow the "path" */
   PHASE_MEASURE,     /* see how deep the new value is, then put it there */
   PHASE_TAKE_TESTED, /* make the value there text */
@@ -59,7 +62,7 @@ struct operations {
   bool has_element;      /* PHASE_SEEK has found the value */
   bool is_comparing;     /* PHASE_SEEK is in the middle of an element */
   struct bytes name;     /* owned */
-  struct bytes computed; /* the text of a sum, or of the array that an include or exclude builds; owned */
+  struct bytes computed; /* the text of a number, or of the array that an include or exclude builds; owned */
 };
 
 /* The state of a merge patch. */
@@ -83,10 +86,11 @@ struct json_patch {
   bool changed;     /* the tree has all changes, and is being written */
   size_t work_left; /* units */
   bool rejects_mistakes;
-  struct json_patch_names names; /* all zero if any dotted name may be new */
-  struct json_patch_rules rules; /* all zero if there are none */
-  struct bytes pointer, scratch; /* for the rules; owned */
-  size_t new_object_bytes;       /* of all objects that the rules have given */
+  struct json_patch_names names;          /* all zero if any dotted name may be new */
+  struct json_patch_rules rules;          /* all zero if there are none */
+  struct json_patch_evaluator *evaluator; /* NULL if there is none; not owned */
+  struct bytes pointer, scratch;          /* for the rules; owned */
+  size_t new_object_bytes;                /* of all objects that the rules have given */
   struct json_patch_fault fault;
   struct bytes advice; /* the fault's detail or path, if that is computed; owned */
 

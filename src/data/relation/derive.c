@@ -73,7 +73,7 @@ static struct bytes *fail_field(struct deriver *v, size_t field) {
 
 /* Names the document that stores the operand. For the result of a min or max, that is the root's. */
 static void explain_unfit_operand(struct deriver *v, struct bytes *error) {
-  const struct derived_field *f = &v->derived->fields[v->operands.unfit_field];
+  const struct derived_field *f = &v->derived->fields[v->operands.field];
   struct unfit_value unfit = {.kind = v->operands.unfit_kind, .id = current_id(v)};
   struct bytes label = {0}, filter = {0}, id = {0};
   struct json_step name = {.index = SIZE_MAX};
@@ -147,32 +147,34 @@ static bool find_joined(struct deriver *v, size_t field, size_t *budget) {
   return true;
 }
 
-static void compute(struct deriver *v, size_t field, size_t *budget) {
+static bool compute(struct deriver *v, size_t field, size_t *budget) {
   const struct computed_field *c = &v->derived->computed[v->derived->fields[field].number];
   struct number *result = &v->operands.numbers[field];
   v->operands.in_arrays = v->in_arrays;
   const enum expression_result outcome = expression_evaluate(c->expression, &v->operands, result, budget);
+  if (outcome == RESULT_IS_PENDING) return false;
   if (outcome == RESULT_IS_NUMBER) {
     /* Operands and sums take the number itself, so most computed fields of groups need no text. */
     const bool needs_text = v->row != NULL || (v->derived->as_text & bit_at(field)) != 0;
     v->values[field] = needs_text ? number_write(result, v->texts[field]) : slice_of("0");
     v->operands.parsed |= bit_at(field);
-    return;
+    return true;
   }
   v->values[field] = slice_of("null");
 
   struct bytes *error = outcome != RESULT_IS_NULL ? fail_field(v, field) : NULL;
-  if (error == NULL) return;
+  if (error == NULL) return true;
   bytes_printf(error, "The computed field %.*s", (int)c->quoted_name.n, c->quoted_name.data);
   if (outcome == RESULT_IS_UNFIT) {
     explain_unfit_operand(v, error);
-    return;
+    return true;
   }
   const struct slice id = current_id(v);
   bytes_printf(error,
                " has a number with more than %d digits before the decimal point in the document \"%.*s\". "
                "Leave the document out with a filter.",
                DECIMAL_DIGITS_MAX, (int)id.n, id.at);
+  return true;
 }
 
 /* Finds a set of fields that has all which they need. Those of the root are found already. */
@@ -185,7 +187,7 @@ static bool find_fields(struct deriver *v, uint64_t fields, size_t *budget) {
       const struct slice *cells = f->part->run->cells.at + v->cells_at[f->owner];
       set_stored(v, field, cells[1 + f->number], cells[0]);
     } else if (f->kind == DERIVED_COMPUTED) {
-      compute(v, field, budget);
+      if (!compute(v, field, budget)) return false;
     } else if (*budget == 0 || !find_joined(v, field, budget)) {
       return false;
     }
@@ -346,14 +348,9 @@ void deriver_begin_grouping(struct deriver *v, struct groups *groups, struct sli
   }
 }
 
-/* Returns the rows whose stored fields are missing, or are scalars of which the columns have copies. */
 static uint64_t keep_copied_rows(const struct derived *d, uint64_t stored, struct json_columns columns,
                                  uint64_t rows) {
-  FOR_EACH_BIT (i, stored) {
-    const struct json_column *c = columns.by_path[d->fields[i].scan_path];
-    const uint64_t scalars = c->rows[ROWS_TEXTS] | column_numbers(c) | c->rows[ROWS_WORDS];
-    rows &= (scalars & c->rows[ROWS_COPIED]) | ~(c->rows[ROWS_PRESENT] | c->rows[ROWS_IN_ARRAYS]);
-  }
+  FOR_EACH_BIT (i, stored) rows &= column_plain_rows(columns.by_path[d->fields[i].scan_path]);
   return rows;
 }
 
@@ -454,8 +451,9 @@ struct deriver *deriver_new(struct derived *d) {
   struct deriver *v = memory_alloc(sizeof *v);
   memset(v, 0, offsetof(struct deriver, values));
   v->derived = d;
+  memset(&v->operands, 0, offsetof(struct operand_values, field));
   v->operands.texts = v->values;
-  v->operands.parsed = 0;
+  v->operands.documents = v->documents;
   evaluator_open(&v->evaluator, &d->rest);
   v->evaluator.origins = v->origins;
 

@@ -176,6 +176,99 @@ static struct path_use *add_use(struct derived *d, enum path_use_kind kind, cons
   return use;
 }
 
+/* ---- Conditions ---- */
+
+/* Any other condition would hold for all documents, or for none. A number may also come as its text. */
+static bool fit_to_number(struct condition *c, const uint8_t *seed) {
+  struct json_error error;
+  if (c->op == OPERATOR_EXISTS || c->op == OPERATOR_NOT_NULL) return true;
+  if (c->op != OPERATOR_EQ && !condition_is_comparison(c)) return false;
+  for (struct operand *o = c->operands; o < c->operands + c->operands_n; o++) {
+    if (o->type == JSON_NUMBER || (o->type == JSON_NULL && c->op == OPERATOR_EQ)) continue;
+    const struct slice text = json_trim(slice_of_bytes(&o->text));
+    if (c->op == OPERATOR_EQ && slice_is(text, "null"))
+      continue; /* the twin of a null; see tables/conditions.h */
+    if (text.n == 0 || text.n > FILTER_NUMBER_BYTES_MAX || !json_check(text, seed, &error) ||
+        json_type(text) != JSON_NUMBER)
+      return false;
+    o->type = JSON_NUMBER;
+    o->scalar = text;
+  }
+  condition_refresh(c, seed);
+  return true;
+}
+
+static bool tests_for_null(const struct condition *c) {
+  for (const struct operand *o = c->operands; o < c->operands + c->operands_n; o++)
+    if (o->type != JSON_NULL && !slice_is(slice_of_bytes(&o->text), "null")) return false;
+  return c->op == OPERATOR_EXISTS || c->op == OPERATOR_NOT_NULL || c->op == OPERATOR_EQ;
+}
+
+static bool read_two_fields(struct derived *d, struct condition *c, size_t fields[2], struct bytes *fault) {
+  struct target first, second;
+  if (!follow_to_value(d, c->field, 0, &first, fault) ||
+      !follow_to_value(d, c->other.field, 0, &second, fault))
+    return false;
+  fields[0] = first.field;
+  fields[1] = second.field;
+  struct path_use *use = add_use(d, USE_FIRST_SIDE, &first);
+  use->condition = c;
+  use->written = c->field;
+  add_use(d, USE_SECOND_SIDE, &second)->written = c->other.field;
+  c->field = first.path;
+  c->other.field = second.path;
+  return true;
+}
+
+/* Sets the fields of both sides, which are the same unless the condition compares two fields.
+ * The condition's field becomes its path in the collection that has it, whose schema then checks it. */
+static bool read_condition(struct derived *d, struct condition *c, size_t fields[2], struct bytes *fault) {
+  struct target t;
+  if (c->op == OPERATOR_FIELDS) return read_two_fields(d, c, fields, fault);
+  if (c->test != NULL && is_derived(d, &c->field))
+    return refuse(c->field, fault,
+                  "cannot be the by of a $has. Put one $has inside another. If you mean a stored field, give "
+                  "the join or the computed field another name.");
+  if (!follow(d, c->field, c->rest.n, &t, fault)) return false;
+  fields[0] = fields[1] = t.field;
+
+  const struct derived_field *f = &d->fields[t.field];
+  if (is_whole_document(f))
+    return tests_for_null(c) ||
+           refuse(c->field, fault, "is a whole document. Test it with isNull, or name one of its fields.");
+  if (derived_field_is_number(f))
+    return fit_to_number(c, d->all->seed) || refuse(c->field, fault,
+                                                    "is a number. Compare it with a number, or with another "
+                                                    "field by an operator such as ltField.");
+  c->field = t.path;
+  add_use(d, USE_CONDITION, &t)->condition = c;
+  return true;
+}
+
+static void note_rest_path(struct derived *d, size_t path, size_t field) {
+  assert(field < NO_FIELD);
+  d->rest_paths |= bit_at(path);
+  d->field_of_path[path] = (uint8_t)field;
+  d->as_text |= bit_at(field);
+  d->for_filter |= d->fields[field].needs;
+}
+
+static bool read_filter(struct derived *d, struct filter *filter, struct bytes *fault) {
+  for (; filter != NULL; filter = filter->next) {
+    for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
+      size_t fields[2];
+      if (c->op == OPERATOR_OR) {
+        if (!read_filter(d, c->filters, fault)) return false;
+        continue;
+      }
+      if (!read_condition(d, c, fields, fault)) return false;
+      note_rest_path(d, c->path, fields[0]);
+      if (c->op == OPERATOR_FIELDS) note_rest_path(d, c->other.path, fields[1]);
+    }
+  }
+  return true;
+}
+
 /* ---- Computed fields ---- */
 
 struct operand_reader {
@@ -192,6 +285,16 @@ static bool read_operand(struct path_reader *reader, struct json_path path, size
   add_use(r->derived, USE_OPERAND, &t);
   r->needs |= r->derived->fields[t.field].needs;
   *field = t.field;
+  return true;
+}
+
+static bool read_condition_of_if(struct path_reader *reader, struct condition *c, size_t fields[2],
+                                 struct bytes *fault) {
+  struct operand_reader *r = CONTAINER_OF(reader, struct operand_reader, reader);
+  struct derived *d = r->derived;
+  if (!read_condition(d, c, fields, fault)) return false;
+  r->needs |= d->fields[fields[0]].needs | d->fields[fields[1]].needs;
+  d->as_text |= bit_at(fields[0]) | bit_at(fields[1]);
   return true;
 }
 
@@ -235,100 +338,16 @@ static bool read_computed_fields(struct derived *d, struct slice object, struct 
   d->all->units += object.n;
   for (size_t i = 0; i < d->computed_n; i++) {
     struct computed_field *c = &d->computed[i];
-    struct operand_reader r = {{read_operand}, d, 0};
+    struct operand_reader r = {{.read = read_operand, .read_condition = read_condition_of_if}, d, 0};
     const size_t fault_n = fault->n;
     bytes_printf(fault, "The computed field %s is refused. ", bytes_text(&c->quoted_name));
-    c->expression = expression_read(relations_expressions(d->all), values[i], &r.reader, fault);
+    c->expression = relations_read_expression(d->all, values[i], &r.reader, fault);
     if (c->expression == NULL) return false;
     fault->n = fault_n;
     c->field = add_field(d, (struct derived_field){DERIVED_COMPUTED, NULL, r.needs, NO_FIELD, .number = i});
     if (c->field == NO_FIELD) return refuse_too_many(fault);
     d->for_rows |= d->fields[c->field].needs;
   }
-  return true;
-}
-
-/* ---- Conditions ---- */
-
-/* Any other condition would hold for all documents, or for none. A number may also come as its text. */
-static bool fit_to_number(struct condition *c, const uint8_t *seed) {
-  struct json_error error;
-  if (c->op == OPERATOR_EXISTS || c->op == OPERATOR_NOT_NULL) return true;
-  if (c->op != OPERATOR_EQ && !condition_is_comparison(c)) return false;
-  for (struct operand *o = c->operands; o < c->operands + c->operands_n; o++) {
-    if (o->type == JSON_NUMBER || (o->type == JSON_NULL && c->op == OPERATOR_EQ)) continue;
-    const struct slice text = json_trim(slice_of_bytes(&o->text));
-    if (c->op == OPERATOR_EQ && slice_is(text, "null"))
-      continue; /* the twin of a null; see tables/conditions.h */
-    if (text.n == 0 || text.n > FILTER_NUMBER_BYTES_MAX || !json_check(text, seed, &error) ||
-        json_type(text) != JSON_NUMBER)
-      return false;
-    o->type = JSON_NUMBER;
-    o->scalar = text;
-  }
-  condition_refresh(c, seed);
-  return true;
-}
-
-static bool tests_for_null(const struct condition *c) {
-  for (const struct operand *o = c->operands; o < c->operands + c->operands_n; o++)
-    if (o->type != JSON_NULL && !slice_is(slice_of_bytes(&o->text), "null")) return false;
-  return c->op == OPERATOR_EXISTS || c->op == OPERATOR_NOT_NULL || c->op == OPERATOR_EQ;
-}
-
-static void note_rest_path(struct derived *d, size_t path, size_t field) {
-  assert(field < NO_FIELD);
-  d->rest_paths |= bit_at(path);
-  d->field_of_path[path] = (uint8_t)field;
-  d->as_text |= bit_at(field);
-  d->for_filter |= d->fields[field].needs;
-}
-
-static bool read_two_fields(struct derived *d, struct condition *c, struct bytes *fault) {
-  struct target first, second;
-  if (!follow_to_value(d, c->field, 0, &first, fault) ||
-      !follow_to_value(d, c->other.field, 0, &second, fault))
-    return false;
-  note_rest_path(d, c->path, first.field);
-  note_rest_path(d, c->other.path, second.field);
-  struct path_use *use = add_use(d, USE_FIRST_SIDE, &first);
-  use->condition = c;
-  use->written = c->field;
-  add_use(d, USE_SECOND_SIDE, &second)->written = c->other.field;
-  c->field = first.path;
-  c->other.field = second.path;
-  return true;
-}
-
-/* The condition's field becomes its path in the collection that has it, whose schema then checks it. */
-static bool read_condition(struct derived *d, struct condition *c, struct bytes *fault) {
-  struct target t;
-  if (c->op == OPERATOR_FIELDS) return read_two_fields(d, c, fault);
-  if (c->test != NULL && is_derived(d, &c->field))
-    return refuse(c->field, fault,
-                  "cannot be the by of a $has. Put one $has inside another. If you mean a stored field, give "
-                  "the join or the computed field another name.");
-  if (!follow(d, c->field, c->rest.n, &t, fault)) return false;
-  note_rest_path(d, c->path, t.field);
-
-  const struct derived_field *f = &d->fields[t.field];
-  if (is_whole_document(f))
-    return tests_for_null(c) ||
-           refuse(c->field, fault, "is a whole document. Test it with isNull, or name one of its fields.");
-  if (derived_field_is_number(f))
-    return fit_to_number(c, d->all->seed) || refuse(c->field, fault,
-                                                    "is a number. Compare it with a number, or with another "
-                                                    "field by an operator such as ltField.");
-  c->field = t.path;
-  add_use(d, USE_CONDITION, &t)->condition = c;
-  return true;
-}
-
-static bool read_filter(struct derived *d, struct filter *filter, struct bytes *fault) {
-  for (; filter != NULL; filter = filter->next)
-    for (struct condition *c = filter->conditions; c != NULL; c = c->next)
-      if (c->op == OPERATOR_OR ? !read_filter(d, c->filters, fault) : !read_condition(d, c, fault))
-        return false;
   return true;
 }
 

@@ -17,7 +17,8 @@
 #include "relation/parts.h"
 
 enum {
-  DERIVED_FIELDS_MAX = 64, /* with those that lead to them; a set of fields has a bit for each */
+  DERIVED_FIELDS_MAX =
+      EXPRESSION_FIELDS_MAX, /* with those that lead to them; a set of fields has a bit for each */
   COMPUTED_FIELDS_MAX = 16,
   NO_FIELD = DERIVED_FIELDS_MAX,
 };

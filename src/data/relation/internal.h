@@ -103,7 +103,8 @@ struct part_run {
   size_t long_totals_n;                            /* of them have a struct decimal, at most */
   struct json_values of_values;                    /* walks through several values of one child */
   bool has_of_values;
-  uint32_t written_total; /* the `first` of a result whose text is in `total_text`, or 0 */
+  struct if_progress of_progress; /* of the expression in `of`, while has_of_values is set */
+  uint32_t written_total;         /* the `first` of a result whose text is in `total_text`, or 0 */
   struct slice total_text;
   char total_storage[DECIMAL_TEXT_BYTES];
 
@@ -310,5 +311,11 @@ void parent_walk_free(struct relations *);
 
 size_t row_writer_bytes(const struct row_writer *); /* accepts NULL */
 void row_writer_free(struct row_writer *);          /* accepts NULL */
+
+/* Returns the rows whose value is missing, or is a scalar of which the column has a copy. */
+static inline uint64_t column_plain_rows(const struct json_column *c) {
+  const uint64_t scalars = c->rows[ROWS_TEXTS] | column_numbers(c) | c->rows[ROWS_WORDS];
+  return (scalars & c->rows[ROWS_COPIED]) | ~(c->rows[ROWS_PRESENT] | c->rows[ROWS_IN_ARRAYS]);
+}
 
 #endif

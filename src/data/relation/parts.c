@@ -170,10 +170,16 @@ static bool read_by(struct part *part, struct slice value, struct bytes *fault) 
          query_add_id_test(&part->selection->query, by, &part->refers, fault);
 }
 
-struct expressions *relations_expressions(struct relations *all) {
-  if (all->expressions != NULL) return all->expressions;
-  all->bytes += expressions_bytes();
-  return all->expressions = expressions_new();
+const struct expression *relations_read_expression(struct relations *all, struct slice json,
+                                                   struct path_reader *reader, struct bytes *fault) {
+  if (all->expressions == NULL) {
+    all->expressions = expressions_new(all->seed);
+    all->bytes += expressions_bytes();
+  }
+  const struct expression *expression = expression_read(all->expressions, json, reader, fault);
+  all->bytes += reader->bytes;
+  all->units += reader->units;
+  return expression;
 }
 
 struct child_reader {
@@ -181,26 +187,43 @@ struct child_reader {
   struct part *part;
 };
 
-static bool read_child_operand(struct path_reader *reader, struct json_path path, size_t *field,
+/* Has the children's query find the path, and adds its number to a set. */
+static bool include_child_path(struct part *part, struct json_path path, size_t *field, uint64_t *set,
                                struct bytes *fault) {
-  struct part *part = CONTAINER_OF(reader, struct child_reader, reader)->part;
   *field = json_paths_include(&part->selection->query.paths, path);
-  *ARRAY_PUSH(part->all->uses) = (struct path_use){.kind = USE_OPERAND, .owner = part, .path = path};
   if (*field == JSON_PATHS_MAX) {
     bytes_append_string(fault, "It names too many fields.");
     return false;
   }
-  part->of_paths |= bit_at(*field);
+  *set |= bit_at(*field);
   return true;
+}
+
+static bool read_child_operand(struct path_reader *reader, struct json_path path, size_t *field,
+                               struct bytes *fault) {
+  struct part *part = CONTAINER_OF(reader, struct child_reader, reader)->part;
+  *ARRAY_PUSH(part->all->uses) = (struct path_use){.kind = USE_OPERAND, .owner = part, .path = path};
+  return include_child_path(part, path, field, &part->of_paths, fault);
+}
+
+static bool read_child_condition(struct path_reader *reader, struct condition *c, size_t fields[2],
+                                 struct bytes *fault) {
+  struct part *part = CONTAINER_OF(reader, struct child_reader, reader)->part;
+  const struct json_path beginning = {c->field.steps, c->field.n - c->rest.n};
+  *ARRAY_PUSH(part->all->uses) =
+      (struct path_use){.kind = USE_CONDITION, .owner = part, .path = c->field, .condition = c};
+  return include_child_path(part, beginning, &fields[0], &part->of_tested_paths, fault) &&
+         (c->op != OPERATOR_FIELDS ||
+          include_child_path(part, c->other.field, &fields[1], &part->of_tested_paths, fault));
 }
 
 static bool read_of_expression(struct part *part, struct slice value, struct bytes *fault) {
   if (!part_gives_number(part))
     return part_refuse(part, fault, "needs a stored field in of. Only sum and avg take an expression there.");
-  struct child_reader reader = {{read_child_operand}, part};
+  struct child_reader reader = {{.read = read_child_operand, .read_condition = read_child_condition}, part};
   const size_t fault_n = fault->n;
   part_refuse(part, fault, "has a wrong expression in of. ");
-  part->of_expression = expression_read(relations_expressions(part->all), value, &reader.reader, fault);
+  part->of_expression = relations_read_expression(part->all, value, &reader.reader, fault);
   if (part->of_expression != NULL) fault->n = fault_n;
   return part->of_expression != NULL;
 }

@@ -61,7 +61,8 @@ struct part {
   struct query_field of;    /* for a total: its field among the paths of its query, which owns the steps */
   struct json_path of_path; /* all those steps */
   const struct expression *of_expression; /* a sum or avg may have this instead; its fields are such paths */
-  uint64_t of_paths;                      /* bits: the paths that either reads */
+  uint64_t of_paths;                      /* bits: the paths whose numbers either takes */
+  uint64_t of_tested_paths;               /* bits: those that an `if` tests */
   struct json_paths *derived_paths; /* of its stored fields in relation/derived.h; owned without the steps */
 
   struct part_run *run; /* NULL outside a run */
@@ -113,8 +114,9 @@ bool relations_add_joins(struct relations *, struct slice joins, struct bytes *f
 /* Call this once the root's query and grouping are complete. `compute` may be missing. With
  * `names_columns`, the root's fields are the columns of CSV. */
 bool relations_finish(struct relations *, struct slice compute, bool names_columns, struct bytes *fault);
-/* Returns the memory for the read's expressions, and creates it on first use. */
-struct expressions *relations_expressions(struct relations *);
+/* Like expression_read(). The read owns the expression. */
+const struct expression *relations_read_expression(struct relations *, struct slice json,
+                                                   struct path_reader *, struct bytes *fault);
 /* Gives the outer part a $has on the collection of a join, by a path without *. Returns NULL if the read has
  * no room for it. */
 struct part *relations_add_implied(struct part *outer, const struct part *join, struct json_path by);

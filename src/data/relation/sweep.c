@@ -48,19 +48,20 @@ static struct document_span *find_chain(struct part_run *run, struct slice id) {
   return run->is_restricted ? id_map_find(&run->related, id) : id_map_add(&run->related, id);
 }
 
-/* Returns the rows in which each summed path has a short number, null, or no value. */
+/* Returns the rows in which each summed path has a short number, null, or no value. An `if` may test any
+ * short scalar. */
 static uint64_t keep_plain_numbers(const struct part *part, struct json_columns columns, uint64_t rows) {
   FOR_EACH_BIT (path, part->of_paths) rows = unfit_drop_rows(columns.by_path[path], columns, rows);
+  FOR_EACH_BIT (path, part->of_tested_paths) rows &= column_plain_rows(columns.by_path[path]);
   return part->of.rest.n == 0 ? rows : 0;
 }
 
 static void add_row_to_total(struct part *part, union total *total, struct json_columns columns, size_t row,
                              size_t *budget) {
   struct slice values[JSON_PATHS_MAX];
-  FOR_EACH_BIT (path, part->of_paths) {
-    const struct json_column *column = columns.by_path[path];
-    const bool is_number = (column_numbers(column) & bit_at(row)) != 0;
-    values[path] = is_number ? column_value(column, columns.bases, row) : slice_of("null");
+  FOR_EACH_BIT (path, part->of_paths | part->of_tested_paths) {
+    const struct slice value = column_value(columns.by_path[path], columns.bases, row);
+    values[path] = value.n > 0 ? value : (struct slice){0};
   }
   total_add_numbers(part, total, values, budget);
 }
@@ -78,6 +79,8 @@ static uint64_t take_rows(struct row_taker *taker, struct json_columns columns, 
   FOR_EACH_BIT (i, rows & by->rows[ROWS_COPIED]) {
     const struct slice id = id_spelled_by(column_value(by, columns.bases, i));
     if (id.n == 0) continue;
+    /* The filters of an expression may be long, so the scan gets the other rows, and can pause in them. */
+    if (part->of_tested_paths != 0 && *budget == 0) break;
     taken |= bit_at(i);
     budget_spend(budget, ID_UNITS + id.n);
     struct document_span *chain = find_chain(part->run, id);

@@ -56,36 +56,44 @@ static bool add_value(struct part *part, union total *total, struct slice value,
   return true;
 }
 
-static void add_expression(struct part *part, union total *total, const struct slice values[],
-                           uint64_t in_arrays, const struct store_record *child, size_t *budget) {
-  struct operand_values operands;
+/* Returns false if the budget ran out. */
+static bool add_expression(struct part *part, union total *total, struct operand_values *operands,
+                           const struct store_record *child, size_t *budget) {
   struct number number;
-  operands.texts = values;
-  operands.in_arrays = in_arrays;
-  operands.parsed = 0;
-  const enum expression_result result = expression_evaluate(part->of_expression, &operands, &number, budget);
-  operand_values_clear(&operands);
+  const enum expression_result result = expression_evaluate(part->of_expression, operands, &number, budget);
   total->is_too_large |= result == RESULT_IS_TOO_LARGE;
-  if (result == RESULT_IS_UNFIT) note_unfit(total, child, operands.unfit_field, operands.unfit_kind);
-  if (result != RESULT_IS_NUMBER) return;
+  if (result == RESULT_IS_UNFIT) note_unfit(total, child, operands->field, operands->unfit_kind);
+  if (result != RESULT_IS_NUMBER) return result != RESULT_IS_PENDING;
   add_to_sum(part, total, &number, budget);
   number_close(&number);
   total->numbers_n++;
+  return true;
 }
 
 void total_add_numbers(struct part *part, union total *total, const struct slice values[], size_t *budget) {
-  if (part->of_expression != NULL)
-    add_expression(part, total, values, 0, NULL, budget);
-  else
-    add_value(part, total, values[part->of.path], budget);
+  if (part->of_expression == NULL) {
+    if (values[part->of.path].at != NULL) add_value(part, total, values[part->of.path], budget);
+    return;
+  }
+  struct operand_values operands;
+  memset(&operands, 0, offsetof(struct operand_values, field));
+  operands.texts = values;
+  /* The values are short, so one row needs no pause. */
+  while (!add_expression(part, total, &operands, NULL, budget)) continue;
+  operand_values_clear(&operands);
 }
 
 bool total_add_match(struct part *part, union total *total, const struct evaluator *e,
                      const struct store_record *match, size_t *budget) {
   struct part_run *run = part->run;
   if (part->of_expression != NULL) {
-    add_expression(part, total, e->finder.found, e->finder.in_arrays, match, budget);
-    return true;
+    struct operand_values operands;
+    operand_values_of_finder(&operands, &e->finder, store_record_body(match));
+    if (run->has_of_values) operands.progress = run->of_progress;
+    run->has_of_values = !add_expression(part, total, &operands, match, budget);
+    run->of_progress = operands.progress;
+    operand_values_clear(&operands);
+    return !run->has_of_values;
   }
   if (!run->has_of_values) {
     const struct slice value = e->finder.found[part->of.path];

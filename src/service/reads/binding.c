@@ -38,8 +38,8 @@ struct binding {
   struct strict_schema strict; /* Its schema is released once the list is bound. */
   uint64_t revision;           /* of the schema that the fields below are for */
   enum { BINDING_NEW, BINDING_CHECKS, BINDING_DONE } stage;
-  ARRAY_OF(struct leaf) leaves; /* the first parts */
-  size_t at;                    /* the next part */
+  struct leaves leaves; /* the first parts */
+  size_t at;            /* the next part */
   struct list_parts invalid_parts, converted;
   bool has_cut_time;
   ARRAY_OF(struct original) originals;
@@ -51,12 +51,6 @@ static void add_part(struct list_parts *parts, size_t part) {
 }
 
 /* ---- Converting times and ids ---- */
-
-/* Returns the length of the converted value, or 0 if it stays. */
-static size_t convert(const struct operand *o, size_t time_bytes, char time[CONVERTED_TIME_BYTES_MAX]) {
-  const struct slice text = slice_of_bytes(&o->text);
-  return o->is_text && !time_is_stored_as(text, time_bytes) ? time_convert_to(text, time_bytes, time) : 0;
-}
 
 bool filter_has_convertible_value(const struct filter *filter) {
   char time[TIME_BYTES + 1];
@@ -79,7 +73,7 @@ static void convert_times(struct binding *b, struct condition *c, size_t time_by
   const size_t before = b->originals.n;
   for (size_t i = 0; i < c->operands_n; i++) {
     char time[CONVERTED_TIME_BYTES_MAX];
-    size_t n = convert(&c->operands[i], time_bytes, time);
+    size_t n = operand_convert_time(&c->operands[i], time_bytes, time);
     if (n > time_bytes && schema_is_table(b->strict.held.schema)) {
       n = time_bytes;
       b->has_cut_time = true;
@@ -162,34 +156,13 @@ void binding_free(struct binding *b) {
 
 /* ---- The parts ---- */
 
-static void add_leaves(struct binding *, const struct filter *, const struct field_type *scope,
-                       size_t *budget);
-
-static void add_leaves_of(struct binding *b, struct condition *c, const struct field_type *scope,
-                          size_t *budget) {
-  const struct path_check silent = {.schema = schema_for_filters(b->strict.held.schema)};
-  const struct field_type *values = path_follow(&silent, scope, c->field, condition_path_way(c));
-  const struct field_type *other_values =
-      c->op == OPERATOR_FIELDS ? path_follow(&silent, scope, c->other.field, condition_path_way(c)) : NULL;
-  budget_spend(budget, (c->field.n + c->other.field.n) * STEP_UNITS);
-  if (c->op != OPERATOR_OR) *ARRAY_PUSH(b->leaves) = (struct leaf){c, scope, values, other_values};
-  if (c->op == OPERATOR_ANY) values = field_type_of_element(silent.schema, values, FIELD_TYPE_ANY_ELEMENT);
-  add_leaves(b, c->filters, values, budget);
-}
-
-static void add_leaves(struct binding *b, const struct filter *filter, const struct field_type *scope,
-                       size_t *budget) {
-  for (; filter != NULL; filter = filter->next)
-    for (struct condition *c = filter->conditions; c != NULL; c = c->next) add_leaves_of(b, c, scope, budget);
-}
-
-/* Adds the conditions of the root that lead into the part's documents. */
+/* Adds the conditions of the root, and of expressions, that lead into the part's documents. */
 static void add_leaves_of_uses(struct binding *b, const struct part *part, size_t *budget) {
   const struct schema *schema = schema_for_filters(b->strict.held.schema);
   FOR_EACH_USE (use, part) {
     if (use->kind != USE_CONDITION) continue;
     const size_t at = b->leaves.n;
-    add_leaves_of(b, use->condition, schema_document_type(schema), budget);
+    leaves_add_condition(&b->leaves, schema, use->condition, schema_document_type(schema), budget);
     b->leaves.at[at].values = path_use_values(schema, use, b->leaves.at[at].values);
   }
 }
@@ -355,7 +328,8 @@ static enum schema_result check_parts(struct list_parameters *listing, const str
   const struct schema *schema = schema_for_filters(b->strict.held.schema);
   const struct grouping *grouping = grouping_of(listing);
   if (b->stage == BINDING_NEW) {
-    add_leaves(b, listing->selection.query.filter, schema_document_type(schema), budget);
+    leaves_add_filter(&b->leaves, schema, listing->selection.query.filter, schema_document_type(schema),
+                      budget);
     add_leaves_of_uses(b, listing->part, budget);
     if (grouping != NULL && grouping->having != NULL)
       add_leaves_of_having(b, listing, grouping->having->filter, budget);

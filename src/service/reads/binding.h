@@ -15,7 +15,7 @@
 #include "schema/schema.h"
 
 /* The *parts* of a list are its conditions and its other paths, numbered in a fixed order. */
-enum { LIST_PARTS_MAX = 2 * FILTER_CONDITIONS_MAX + 4 * JSON_PATHS_MAX };
+enum { LIST_PARTS_MAX = 3 * FILTER_CONDITIONS_MAX + 4 * JSON_PATHS_MAX };
 struct list_parts {
   uint64_t bits[LIST_PARTS_MAX / 64];
 };

@@ -8,14 +8,16 @@
 #include "filter/ambiguity.h"
 #include "query/scan.h"
 #include "reads/stored_names.h"
+#include "tables/computation.h"
 
 enum { NAMED_DOCUMENTS_MAX = 100 }; /* an error lists the names of so many documents, and of its match */
 
-/* A field of a condition whose mark may need a search of the collection. */
+/* A field of a condition whose mark may need a search of the collection, or one that the patch reads. */
 struct watched_field {
-  const struct condition *condition;
+  const struct condition *condition; /* NULL for the patch */
   enum ambiguity kind;
   struct stored_names names; /* it owns the steps of its path, but not their names */
+  bool must_exist;           /* in some document, even if no match has a similar name */
 };
 
 /* The search for any document that meets one condition. */
@@ -29,6 +31,7 @@ struct change_check {
   struct store_view *view; /* not owned */
   struct slice collection; /* not owned */
   ARRAY_OF(struct watched_field) fields;
+  struct read_paths patch_paths;
 
   /* The progress with the current match. */
   enum { STAGE_NEW, STAGE_EVALUATING, STAGE_NAMES, STAGE_SEARCHING, STAGE_LISTING } stage;
@@ -49,7 +52,7 @@ static void watch_field(struct change_check *k, const struct condition *c, enum 
   const struct json_path field = kind == AMBIGUITY_OTHER_MISSING ? c->other.field : c->field;
   const struct json_path path = {memory_alloc((steps_n + field.n) * sizeof *steps), steps_n + field.n};
   for (size_t i = 0; i < path.n; i++) path.steps[i] = i < steps_n ? steps[i] : field.steps[i - steps_n];
-  *ARRAY_PUSH(k->fields) = (struct watched_field){c, kind, {.path = path}};
+  *ARRAY_PUSH(k->fields) = (struct watched_field){c, kind, {.path = path}, false};
 }
 
 static void watch_fields(struct change_check *k, const struct filter *filter, struct json_step *steps,
@@ -65,6 +68,25 @@ static void watch_fields(struct change_check *k, const struct filter *filter, st
       if (c->op == OPERATOR_ANY) steps[n++] = (struct json_step){slice_of("*"), SIZE_MAX};
       watch_fields(k, c->filters, steps, n);
     }
+  }
+}
+
+void change_check_add_patch(struct change_check *k, const struct exchange *x, struct slice patch) {
+  enum { BYTES_PER_UNIT = 4, SEARCHED_BYTES_MAX = 16 * 1024 * 1024 };
+  if (strict_schema_revision(x, k->collection) != 0) return; /* that checks the names itself */
+  x->call->units += read_paths_of_patch(&k->patch_paths, patch, x->api->secret);
+
+  for (size_t i = 0; i < k->patch_paths.all.n; i++) {
+    const struct read_path *read = &k->patch_paths.all.at[i];
+    /* This work cannot pause. Beyond the limit, a field counts as not written, which can only refuse more. */
+    if (i * patch.n < SEARCHED_BYTES_MAX) {
+      x->call->units += patch.n / BYTES_PER_UNIT;
+      if (patch_writes_path(patch, read->path)) continue;
+    }
+    const size_t bytes = read->path.n * sizeof *read->path.steps;
+    const struct json_path path = {memcpy(memory_alloc(bytes), read->path.steps, bytes), read->path.n};
+    *ARRAY_PUSH(k->fields) =
+        (struct watched_field){NULL, AMBIGUITY_MISSPELT, {.path = path}, read->is_negated};
   }
 }
 
@@ -86,7 +108,7 @@ static void close_field(struct watched_field *field) {
 static void drop_field(struct change_check *k) {
   struct watched_field *field = &k->fields.at[k->field];
   assert((field->kind & AMBIGUITIES_OF_COLLECTIONS) != 0);
-  query_drop_ambiguities(k->query, field->condition, field->kind);
+  if (field->condition != NULL) query_drop_ambiguities(k->query, field->condition, field->kind);
   close_field(field);
   *field = k->fields.at[--k->fields.n];
 }
@@ -120,10 +142,11 @@ static enum check_verdict list_stored_names(struct change_check *k, const struct
   json_path_append(&field->names.path, 0, &text);
   bytes_append_string(&text, ", which no document has.");
   stored_names_explain(&field->names, &text);
+  const char *use = field->kind == AMBIGUITY_MISSPELT ? "filter asks for the absence of" : "filter negates";
   error_set(error, PROBLEM_INVALID_PARAMETER,
-            "Nothing was changed: the filter %s the field %s If the name is right, first store that field in "
+            "Nothing was changed: the %s the field %s If the name is right, first store that field in "
             "one document, even as null, or declare it in a table.",
-            field->kind == AMBIGUITY_MISSPELT ? "asks for the absence of" : "negates", bytes_text(&text));
+            field->condition != NULL ? use : "patch reads", bytes_text(&text));
   bytes_close(&text);
   return CHECK_REFUSES;
 }
@@ -235,7 +258,7 @@ static enum check_verdict compare_names(struct change_check *k, const struct sto
   struct stored_names *names = &k->fields.at[k->field].names;
   if (stored_names_search(names, store_record_body(match), budget))
     drop_field(k);
-  else if (names->similar[0] != '\0')
+  else if (names->similar[0] != '\0' || k->fields.at[k->field].must_exist)
     k->stage = STAGE_SEARCHING;
   else
     k->field++;
@@ -283,6 +306,7 @@ void change_check_free(struct change_check *k) {
   close_search(k);
   for (size_t i = 0; i < k->fields.n; i++) close_field(&k->fields.at[i]);
   free(k->fields.at);
+  read_paths_close(&k->patch_paths);
   evaluator_close(&k->evaluator);
   free(k);
 }

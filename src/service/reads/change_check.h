@@ -13,11 +13,14 @@
  *     also meet the corrected filter.
  *   - A range whose bound is a day, month or year takes a value that sorts beyond it, as lte takes the times
  *     of its day. That is refused if a document has the bound itself, which may be the last value of a page.
+ *
+ * The fields that the patch's expressions read are checked like absences, since ifNull and `if` would hide a
+ * wrong name. One that an `if` negates must be in some document, whatever the other names are.
  */
 #ifndef CORACLE_READS_CHANGE_CHECK_H
 #define CORACLE_READS_CHANGE_CHECK_H
 
-#include "api/problem.h"
+#include "api/exchange.h"
 #include "filter/query.h"
 #include "store/view.h"
 
@@ -30,6 +33,8 @@ enum check_verdict {
 /* All three must outlive the check, and the query must keep its binding. The check drops the marks of
  * AMBIGUITIES_OF_COLLECTIONS that it finds harmless. */
 struct change_check *change_check_new(struct query *, struct store_view *, struct slice collection);
+/* Call this before the first match. The patch is validated JSON, or is empty. */
+void change_check_add_patch(struct change_check *, const struct exchange *, struct slice patch);
 enum check_verdict change_check_match(struct change_check *, const struct store *,
                                       const struct store_record *, size_t *budget, struct error *);
 /* These two accept NULL. */

@@ -28,8 +28,7 @@ bool path_use_fits(const struct path_check *p, struct path_use *use) {
       path_follow(p, schema_document_type(p->schema), use->path, path_use_way(use));
   use->kinds = path_use_values(p->schema, use, values)->kinds;
   if (use->kinds == 0) return false;
-  return use->kind != USE_OPERAND || (use->kinds & KIND_NUMBER) != 0 ||
-         path_refuse(p, use->path, use->kinds, "An expression takes only numbers.");
+  return use->kind != USE_OPERAND || path_fits_operand(p, use->path, use->kinds);
 }
 
 static bool is_of_extreme(const struct path_use *use) {

@@ -20,6 +20,7 @@ struct named_read {
   bool only_counts;                /* "limit":0 asks for the count alone */
   bool omits_documents;            /* "documents":false asks for the rest of the result, such as its etag */
   bool is_guarded;                 /* "guard" applies the guards of a change by filter */
+  struct slice guarded_patch;      /* in the request; empty if the guard is for a delete */
   bool has_content_etag;           /* "etag":"content" asks for an etag of only what the read returns */
   bool covers_schema;              /* "schema":true makes the etag change with the collection's schema */
   struct slice overlay;            /* the unparsed field (overlay.h); .at is NULL if there is none */

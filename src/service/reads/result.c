@@ -163,8 +163,11 @@ static bool guard_rows(struct read_result *result, struct reading *r, const stru
                        size_t *budget) {
   struct query *query = &result->read->listing->selection.query;
   const struct page *page = &result->page;
-  if (!result->read->is_guarded || query->ambiguities == 0) return true;
-  if (result->guard == NULL) result->guard = change_check_new(query, r->view, result->read->collection);
+  if (!result->read->is_guarded) return true;
+  if (result->guard == NULL) {
+    result->guard = change_check_new(query, r->view, result->read->collection);
+    change_check_add_patch(result->guard, x, result->read->guarded_patch);
+  }
 
   for (; result->guarded_n < page->rows_n; result->guarded_n++) {
     result->guard_verdict = change_check_match(result->guard, replica_store(x->replica),

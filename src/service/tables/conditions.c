@@ -1,9 +1,11 @@
 #include "tables/conditions.h"
 
-#include "schema/formats.h"
+#include "schema/completion.h"
+#include "tables/id_bounds.h"
 
 enum {
   OPERAND_UNITS = 32,
+  STEP_UNITS = 8,
   TWIN_UNITS = 16,
   TWIN_DISTANCE = 2, /* within an `any`, each operator is two leaves */
   SHOWN_BYTES = 80,
@@ -457,4 +459,64 @@ bool leaf_fits(const struct path_check *p, const struct leaf *leaves, size_t n, 
   if (at > 0 && begins_pair(leaves, n, at - 1)) return true;
   if (begins_pair(leaves, n, at) && fits_alone(&silent, leaves, n, at + 1, seed, budget)) return true;
   return fits_alone(p, leaves, n, at, seed, budget);
+}
+
+/* ---- Whole filters ---- */
+
+void leaves_add_condition(struct leaves *leaves, const struct schema *schema, struct condition *c,
+                          const struct field_type *scope, size_t *budget) {
+  const struct path_check silent = {.schema = schema};
+  const struct field_type *values = path_follow(&silent, scope, c->field, condition_path_way(c));
+  const struct field_type *other_values =
+      c->op == OPERATOR_FIELDS ? path_follow(&silent, scope, c->other.field, condition_path_way(c)) : NULL;
+  budget_spend(budget, (c->field.n + c->other.field.n) * STEP_UNITS);
+  if (c->op != OPERATOR_OR) *ARRAY_PUSH(*leaves) = (struct leaf){c, scope, values, other_values};
+  if (c->op == OPERATOR_ANY) values = field_type_of_element(schema, values, FIELD_TYPE_ANY_ELEMENT);
+  leaves_add_filter(leaves, schema, c->filters, values, budget);
+}
+
+void leaves_add_filter(struct leaves *leaves, const struct schema *schema, const struct filter *filter,
+                       const struct field_type *scope, size_t *budget) {
+  for (; filter != NULL; filter = filter->next)
+    for (struct condition *c = filter->conditions; c != NULL; c = c->next)
+      leaves_add_condition(leaves, schema, c, scope, budget);
+}
+
+size_t operand_convert_time(const struct operand *o, size_t time_bytes, char time[CONVERTED_TIME_BYTES_MAX]) {
+  const struct slice text = slice_of_bytes(&o->text);
+  return o->is_text && !time_is_stored_as(text, time_bytes) ? time_convert_to(text, time_bytes, time) : 0;
+}
+
+/* A table cuts a time as it does in a document. */
+static void convert_times(struct condition *c, size_t time_bytes, bool is_table) {
+  for (size_t i = 0; i < c->operands_n; i++) {
+    char time[CONVERTED_TIME_BYTES_MAX];
+    const size_t n = operand_convert_time(&c->operands[i], time_bytes, time);
+    if (n == 0) continue;
+    struct bytes old = condition_replace_string(c, i, (struct slice){time, is_table ? time_bytes : n});
+    bytes_close(&old);
+  }
+}
+
+bool filter_bind_once(const struct path_check *outer, struct filter *filter, const uint8_t *seed,
+                      size_t *budget) {
+  const struct path_check p = {schema_for_filters(outer->schema), outer->collection, outer->error, NULL};
+  const struct field_type *document = schema_document_type(p.schema);
+  struct leaves leaves = {0};
+  leaves_add_filter(&leaves, p.schema, filter, document, budget);
+
+  bool fits = true;
+  for (size_t i = 0; i < leaves.n && fits; i++) {
+    const struct leaf *leaf = &leaves.at[i];
+    struct condition *c = leaf->condition;
+    fits = leaf_fits(&p, leaves.at, leaves.n, i, seed, budget);
+    if (leaf_compares_times(p.schema, leaf))
+      convert_times(c, leaf_time_bytes(p.schema, leaf), schema_is_table(outer->schema));
+    else if (leaf->scope == document && condition_is_on_id(c) && id_bound_is_quoted_integer(c) &&
+             schema_has_integer_ids(outer->schema, budget))
+      id_bound_convert(c);
+    condition_refresh(c, seed);
+  }
+  free(leaves.at);
+  return fits;
 }

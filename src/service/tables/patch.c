@@ -12,9 +12,9 @@
 
 bool patch_check_is_merge(struct slice patch, const char *override_hint, struct error *error) {
   enum { INSPECTED_MAX = 8 }; /* number of fields to inspect; other kinds of patches have few */
-  static const char *const operations[] = {"\"add\"",       "\"remove\"",  "\"replace\"",
-                                           "\"move\"",      "\"copy\"",    "\"test\"",
-                                           "\"increment\"", "\"include\"", "\"exclude\""};
+  static const char *const operations[] = {"\"add\"",     "\"remove\"", "\"replace\"",   "\"move\"",
+                                           "\"copy\"",    "\"test\"",   "\"increment\"", "\"include\"",
+                                           "\"exclude\"", "\"compute\""};
   static const struct {
     const char *name, *equivalent;
   } updates[] = {
@@ -111,6 +111,7 @@ void patcher_close(struct patcher *p) {
   if (!patcher_is_open(p)) return;
   job_unreserve(&p->memory);
   json_patch_free(p->patch);
+  computation_close(&p->computation);
   patch_binding_close(&p->binding);
   *p = (struct patcher){0};
 }
@@ -119,6 +120,11 @@ static void explain_fault(const struct patcher *p, enum json_patch_kind kind, st
   const struct json_patch_fault found = json_patch_fault(p->patch);
   if (found.kind == JSON_PATCH_TOO_LARGE) {
     error_set_too_large(error, p->api);
+    return;
+  }
+  if (found.kind == JSON_PATCH_NOT_COMPUTED) { /* the computation has set the error */
+    error->has_operation = true;
+    error->operation = found.operation;
     return;
   }
   enum problem problem = PROBLEM_PATCH_NOT_APPLICABLE; /* RFC 5789, 2.2: "unprocessable request" */
@@ -275,11 +281,15 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
     }
 
     p->patch = patch_binding_start(&p->binding, x->api);
+    json_patch_set_evaluator(p->patch, &p->computation.evaluator);
     if (input->is_plain) json_patch_reject_mistakes(p->patch);
     if (input->is_plain && !x->call->is_lenient)
       json_patch_reject_dotted_names(p->patch, (struct json_patch_names){p, is_declared});
   }
   p->schema_text = stored_schema_json(replica_newest_schema(x->replica, input->collection).body);
+  computation_prepare(&p->computation,
+                      (struct path_check){p->binding.held.schema, input->collection, error, NULL}, input->id,
+                      x->api->secret);
   const enum json_patch_progress progress = json_patch_step(p->patch, budget);
   if (progress == JSON_PATCH_MORE) return progress;
   if (progress == JSON_PATCH_DONE) return finish(p, x, input, json_patch_result(p->patch), result, error);

@@ -9,6 +9,7 @@
 #define CORACLE_TABLES_PATCH_H
 
 #include "api/job.h"
+#include "tables/computation.h"
 #include "tables/patch_binding.h"
 #include "json/patch.h"
 
@@ -39,6 +40,7 @@ struct patcher {
   struct api *api; /* NULL while closed; not owned */
   struct reservation memory;
   struct patch_binding binding;
+  struct computation computation;
   struct json_patch *patch; /* the patch in progress; NULL until it is bound; owned */
   struct slice schema_text; /* of the collection, or empty; valid only during a step; not owned */
   size_t text_bytes;        /* size of the document and the patch together */

@@ -93,7 +93,7 @@ static struct patch_operation read_operation(struct slice text) {
   if (o.path.n > 0) o.op = string_field(text, "op");
   if (is_op(&o, "\"move\"") || is_op(&o, "\"copy\""))
     o.from = string_field(text, "from");
-  else if (json_member(text, "value", &value))
+  else if (!is_op(&o, "\"compute\"") && json_member(text, "value", &value)) /* an expression is no value */
     o.value = value;
   return o;
 }

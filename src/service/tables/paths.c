@@ -122,6 +122,11 @@ const struct field_type *path_follow(const struct path_check *p, const struct fi
   return at;
 }
 
+bool path_fits_operand(const struct path_check *p, struct json_path path, unsigned kinds) {
+  if (kinds == 0) return false; /* path_follow() has refused the path. */
+  return (kinds & KIND_NUMBER) != 0 || path_refuse(p, path, kinds, "An expression takes only numbers.");
+}
+
 /* ---- Indexes and searches ---- */
 
 bool paths_fit_index(const struct path_check *p, struct slice name) {

@@ -31,6 +31,9 @@ const struct field_type *path_follow(const struct path_check *, const struct fie
 __attribute__((format(printf, 4, 5))) bool path_refuse(const struct path_check *, struct json_path,
                                                        unsigned kinds, const char *advice, ...);
 
+/* Takes the kinds that path_follow() has given, and refuses an operand of an expression that is no number. */
+bool path_fits_operand(const struct path_check *, struct json_path, unsigned kinds);
+
 /* Returns the path as a request writes it. The text lives until the end of the enclosing block. */
 enum { PATH_TEXT_BYTES = 256 };
 #define PATH_TEXT(path) path_fill_text(path, (char[PATH_TEXT_BYTES]){0})

@@ -1,6 +1,7 @@
 #include "tables/stale_names.h"
 
 #include "store/old_names.h"
+#include "tables/computation.h"
 
 enum { NAME_UNITS = 64 }; /* cost of looking a name up, as bytes of JSON parsed */
 
@@ -114,6 +115,16 @@ static bool check_pointer(const struct name_check *c, struct slice operation, co
   return passes;
 }
 
+static bool check_expressions(const struct name_check *c, struct slice patch) {
+  struct read_paths paths = {0};
+  c->x->call->units += read_paths_of_patch(&paths, patch, c->x->api->secret);
+  bool passes = true;
+  for (size_t i = 0; i < paths.all.n && passes; i++)
+    passes = check_name(c, paths.all.at[i].path.steps[0].name);
+  read_paths_close(&paths);
+  return passes;
+}
+
 static bool check_operations(const struct name_check *c, struct slice patch) {
   struct slice operation;
   if (json_type(patch) != JSON_ARRAY) return true;
@@ -122,7 +133,7 @@ static bool check_operations(const struct name_check *c, struct slice patch) {
     if (json_type(operation) != JSON_OBJECT) continue;
     if (!check_pointer(c, operation, "path") || !check_pointer(c, operation, "from")) return false;
   }
-  return true;
+  return check_expressions(c, patch);
 }
 
 bool patch_keeps_its_names(const struct exchange *x, struct slice collection, enum json_patch_kind kind,

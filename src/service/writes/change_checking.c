@@ -86,6 +86,7 @@ static void open_matches(struct exchange *x, struct change_job *c) {
   const struct slice collection = slice_of_bytes(&c->collection);
   struct store_view *view = store_view_take_documents(store);
   k->filter = change_check_new(&ensure_list_parameters(x)->selection.query, view, collection);
+  change_check_add_patch(k->filter, x, slice_of_bytes(&c->patch));
   k->reads_collected = c->is_exhausted || c->matches.n == c->limit;
   if (k->reads_collected) {
     c->paused_view = view;
@@ -177,7 +178,7 @@ static enum check_verdict try_patch(struct exchange *x, struct change_job *c, si
 static enum check_verdict check_match(struct exchange *x, struct change_job *c, size_t *budget,
                                       struct error *error) {
   struct checking *k = c->checking;
-  if (!k->has_passed_filter && c->selection->query.ambiguities != 0) {
+  if (!k->has_passed_filter) {
     const enum check_verdict verdict =
         change_check_match(k->filter, replica_store(x->replica), k->match, budget, error);
     if (verdict != CHECK_PASSES) return verdict;

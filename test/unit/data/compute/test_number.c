@@ -77,6 +77,42 @@ TEST(results_are_exact_in_both_forms) {
   }
 }
 
+TEST(a_half_is_rounded_away_from_zero_in_both_forms) {
+  static const struct {
+    const char *number;
+    int digits;
+    const char *result; /* NULL: it has too many digits */
+  } cases[] = {
+      {"2.5", 0, "3"},
+      {"-2.5", 0, "-3"},
+      {"2.4999999999999999", 0, "2"},
+      {"1.005", 2, "1.01"},
+      {"-0.004", 2, "0"},
+      {"9.995", 2, "10"},
+      {"1.5", 45, "1.5"},
+      {"0.0000000005", 9, "0.000000001"},
+      {"-0.9999999995", 9, "-1"},
+      {"1250", -2, "1300"},
+      {"-1249.99", -2, "-1200"},
+      {"499999999.9", -9, "0"},
+      {"999999999999999999", -1, "1000000000000000000"},
+      {"0.5", 0, "1"},
+      {"4e-45", 44, "0"},
+      {"4" ZEROS_44, -45, "0"},
+      {"5" ZEROS_44, -45, NULL},
+      {"-" NINES_45 ".5", 0, NULL},
+  };
+  for (size_t i = 0; i < 2 * sizeof cases / sizeof *cases; i++) {
+    struct number n;
+    char text[DECIMAL_TEXT_BYTES];
+    const char *expected = cases[i / 2].result;
+    assert_true(read_in_form(&n, cases[i / 2].number, i % 2 == 1));
+    assert_int_equal(number_round(&n, cases[i / 2].digits), expected != NULL);
+    assert_text(number_write(&n, text), expected != NULL ? expected : "0");
+    number_close(&n);
+  }
+}
+
 TEST(a_number_is_rounded_or_refused_when_it_is_read) {
   static const char *const cases[][2] = {
       {"-0", "0"},

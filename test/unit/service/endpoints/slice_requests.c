@@ -6,6 +6,10 @@
 #define CSV "Content-Type: text/csv\r\n"
 #define ACCEPT_NDJSON "Accept: application/x-ndjson\r\n"
 #define MINIMAL "Prefer: return=minimal\r\n"
+/* Its filters search long texts and arrays, so they pause. */
+#define CONDITIONAL                                                                                          \
+  "{\"plus\":[\"n\",{\"if\":[{\"body\":{\"contains\":\"none\"}},1,{\"if\":[{\"lines.price\":{\"gt\":2},"     \
+  "\"notes\":{\"any\":{\"contains\":\"note3\"}}},{\"round\":[\"n\",-1]},2]}]}]}"
 #define KEY(name) "Idempotency-Key: " name "\r\n"
 #define READ "wait_ms=5&min_revision=17&consistency=linearizable"
 #define STALE "consistency=stale&max_stale_ms=1000"
@@ -116,6 +120,9 @@ static const struct slice_request lists[] = {
         "&compute={\"x\":{\"times\":[\"n\",\"same.lines.1.price\"]}}"),
     GET(200, ITEMS
         "?fields=n&most:contains=note&join={\"most\":{\"max\":\"items\",\"by\":\"n\",\"of\":\"notes\"}}"),
+    GET(200, ITEMS "?sum=x,y&join={\"y\":{\"sum\":\"items\",\"by\":\"n\",\"of\":" CONDITIONAL "}}"
+                   "&compute={\"x\":" CONDITIONAL "}"),
+    GET(200, ITEMS "?sort=x&limit=3&compute={\"x\":" CONDITIONAL "}"),
     GET(200, ITEMS "?group=same.tags&sum=total&join={\"same\":{\"one\":\"items\",\"by\":\"n\"},"
                    "\"total\":{\"sum\":\"items\",\"by\":\"n\",\"of\":\"lines.price\"}}"),
     GET(200, ITEMS "?expand=n:items,lines.*.price:items,notes.*:others&fields=title&with=revision&limit=2"),
@@ -235,6 +242,9 @@ static const struct slice_request changes_by_filter[] = {
      "{" LARGE "}"},
     {200, "PATCH", ITEMS "?n:gte=0&limit=9&fields=title,body&with=revision,expires_in&wait_ms=5", JSON,
      "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1}]"},
+    {200, "PATCH", ITEMS "?n:gte=0&limit=all", JSON,
+     "[{\"op\":\"add\",\"path\":\"/x\",\"value\":1},{\"op\":\"compute\",\"path\":\"/"
+     "x\",\"value\":" CONDITIONAL "}]"},
     {200, "PATCH", ITEMS "?n:gt=6&limit=all", JSON MINIMAL, "{\"late\":\"$JSON\"}"},
     {422, "PATCH", ITEMS "?n:gt=0&sort=n&limit=all", JSON,
      "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1,\"max\":8}]"},

@@ -1,0 +1,21 @@
+/* The filter of an `if`. It tests the fields of its expression, which may come from several documents, and so
+ * reads no document itself. Private to compute/. */
+#ifndef CORACLE_COMPUTE_IF_FILTER_H
+#define CORACLE_COMPUTE_IF_FILTER_H
+
+#include "compute/expression.h"
+
+/* What the filters of all expressions have used so far. */
+struct if_filter_counts {
+  size_t filters_n, conditions_n, values_n;
+};
+
+/* Takes JSON that json_check() has accepted. Returns NULL, and appends a sentence, if it is wrong. */
+struct if_filter *if_filter_read(struct slice json, struct if_filter_counts *, struct path_reader *,
+                                 const uint8_t seed[JSON_SEED_BYTES], struct bytes *fault);
+void if_filter_free(struct if_filter *); /* accepts NULL */
+
+/* Tests the current document, and notes the result in its `progress`. Even a budget of 0 makes progress. */
+enum evaluation if_filter_test(struct if_filter *, struct operand_values *, size_t *budget);
+
+#endif
