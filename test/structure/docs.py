@@ -81,7 +81,7 @@ def parameters_of(document, item, operation):
     every = [resolve(document, p) for p in item.get("parameters", []) + operation.get("parameters", [])]
     with_filters = {"where", "filter", "collation", "search", "join", "expand",
                     "group", "buckets", "sum", "min", "max", "avg"}
-    with_filters |= {"match", "words", "compute", "having"}
+    with_filters |= {"match", "words", "compute", "having", "nulls", "count_distinct"}
     names = {p["name"] for p in every if p["in"] == "query"}
     is_import = "prune" in names  # its table has its filters
     return names - with_filters if names & {"where", "filter"} and not is_import else names

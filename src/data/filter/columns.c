@@ -315,7 +315,8 @@ static struct compared_rows compare_by_key(const struct query *q, size_t number,
   enum { VALUE_UNITS = 8, TIME_UNITS = 128 };
   const struct query_key *key = &q->keys[number];
   const struct json_column *column = columns.by_path[key->path];
-  const uint64_t present = rows & column->rows[ROWS_PRESENT];
+  uint64_t present = rows & column->rows[ROWS_PRESENT];
+  if (q->puts_nulls_last) present &= ~column_find_word(column, columns.bases, present, JSON_NULL);
   if (bound.at == NULL) return (struct compared_rows){.less = present, .equal = rows & ~present};
   struct compared_rows result = {0};
   if (bound.n > COMPARED_BYTES_MAX) return result;

@@ -148,7 +148,9 @@ int order_compare(const struct query *q, const struct place *a, const struct pla
 }
 
 void evaluator_place(const struct evaluator *e, struct place *place) {
-  for (size_t i = 0; i < e->query->keys_n; i++) place->values[i] = e->finder.found[e->query->keys[i].path];
+  const struct query *q = e->query;
+  for (size_t i = 0; i < q->keys_n; i++)
+    place->values[i] = order_sorted_value(e->finder.found[q->keys[i].path], q->puts_nulls_last);
 }
 
 void order_write(const struct query *q, const struct place *place, struct bytes *out) {
@@ -175,7 +177,8 @@ bool order_read(const struct query *q, struct slice text, struct place *place, s
   struct json_cursor cursor = json_open(text);
   for (size_t i = 0; i < q->keys_n; i++) {
     if (!json_next_element(&cursor, &value)) return false;
-    place->values[i] = json_type(value) == JSON_OBJECT ? (struct slice){0} : value;
+    place->values[i] =
+        json_type(value) == JSON_OBJECT ? (struct slice){0} : order_sorted_value(value, q->puts_nulls_last);
   }
   if (!json_next_element(&cursor, &value) || json_type(value) != JSON_STRING) return false;
   id->n = 0;

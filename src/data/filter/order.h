@@ -31,6 +31,10 @@ int order_compare_caseless(struct slice a, struct slice b, bool descends);
 bool order_key_has_ids(const struct query *, size_t key);
 /* Returns the usual extra work of order_compare_caseless() for one of its values. */
 size_t order_caseless_units(struct slice value);
+/* Returns what a value sorts as. With nulls=last, null is missing, so no place ever has it. */
+static inline struct slice order_sorted_value(struct slice value, bool puts_nulls_last) {
+  return puts_nulls_last && value.at != NULL && json_type(value) == JSON_NULL ? (struct slice){0} : value;
+}
 /* Sets the values of the document that the evaluator has found to hold. The caller sets the id. */
 void evaluator_place(const struct evaluator *, struct place *);
 

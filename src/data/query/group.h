@@ -2,13 +2,15 @@
 #ifndef CORACLE_QUERY_GROUP_H
 #define CORACLE_QUERY_GROUP_H
 
+#include "query/distinct.h"
 #include "query/grouping.h"
 
-/* The state of one sum, min, max or avg. */
+/* The state of one total. */
 union group_total {
-  struct decimal sum;            /* for sum and avg */
-  char text[DECIMAL_TEXT_BYTES]; /* their result, which query/group_order.h writes when it is first needed */
-  struct slice extreme;          /* for min and max; points into a document; .at is NULL if there is none */
+  struct decimal sum;             /* for sum and avg */
+  struct distinct_count distinct; /* for count_distinct */
+  char text[DECIMAL_TEXT_BYTES];  /* their result, which query/group_order.h writes when it is first needed */
+  struct slice extreme;           /* for min and max; points into a document; .at is NULL if there is none */
 };
 
 /* The totals are followed by the key: the text of each field and a NUL. A missing field has no text. */

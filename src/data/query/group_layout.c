@@ -36,6 +36,7 @@ static enum group_totals place_totals(struct group_layout *l, const struct group
     const size_t part = l->part_of[i] = find_part(fields, fields_n, grouping_plain_field(g, i));
     if (part == fields_n) return TOTALS_IN_DOCUMENTS;
     l->totalled |= 1U << part;
+    if (g->columns[i].kind == COLUMN_COUNT_DISTINCT && part >= l->counted_n) l->counted_n = part + 1;
     if (!group_column_is_extreme(&g->columns[i])) continue;
     /* The least and greatest keys of times in several forms need not be the earliest and latest. */
     if (!g->columns[i].is_id && !forms_sort_by_instants(forms[part])) return TOTALS_IN_DOCUMENTS;

@@ -25,6 +25,7 @@ struct group_layout {
   /* Number of parts up to the last of a run's parts that is not grouped. TOTALS_AT_ENDS and `is_consecutive`
    * hold only if the filters leave each of them one value. */
   size_t leading_n;
+  size_t counted_n;    /* number of parts up to the last one that count_distinct takes from the keys */
   bool has_extremes;   /* a total is a min or max */
   bool is_consecutive; /* no run of another group lies between two runs of a group */
   bool ascends;        /* the index has the fields in the grouping's order */

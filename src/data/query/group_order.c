@@ -38,13 +38,20 @@ size_t group_order_memory_bytes(const struct group_order *o) {
   return ARRAY_BYTES(o->kept) + growth + (o->evaluator != NULL ? sizeof *o->evaluator : 0);
 }
 
-/* Turns the sums and averages among these columns into text. That may happen only once to each. */
+/* Turns the sums, averages and distinct counts among these columns into text. That may happen only once to
+ * each. */
 static void write_totals(const struct grouping *grouping, struct group *group, uint64_t columns,
                          size_t *budget) {
   FOR_EACH_BIT (i, columns >> (grouping->fields_n + 1)) {
     const enum column_kind kind = grouping->columns[grouping->fields_n + 1 + i].kind;
     const struct column_type *type = &column_types[kind];
     union group_total *total = &group->totals[i];
+    if (kind == COLUMN_COUNT_DISTINCT) {
+      char digits[U64_DIGITS_MAX];
+      const struct slice n = slice_of_u64(total->distinct.n, digits);
+      memcpy(total->text, n.at, n.n);
+      total->text[n.n] = '\0';
+    }
     if (type->write_sum == NULL) continue;
     if (total->sum.count >= type->numbers_min)
       type->write_sum(total->sum, total->text);
@@ -93,8 +100,9 @@ _Static_assert((int)UTC_VALUE_BYTES >= (int)U64_DIGITS_MAX,
 /* Returns what a column sorts by. min, max and buckets compare times by their instants, so their groups must
  * sort that way too. */
 static struct slice sorted_value(const struct grouping *grouping, const struct group *group, size_t column,
-                                 char storage[UTC_VALUE_BYTES], size_t *budget) {
-  const struct slice value = group_value(grouping, group, column, storage);
+                                 bool puts_nulls_last, char storage[UTC_VALUE_BYTES], size_t *budget) {
+  const struct slice value =
+      order_sorted_value(group_value(grouping, group, column, storage), puts_nulls_last);
   const struct group_column *c = &grouping->columns[column];
   const bool is_bucket = column == 0 && grouping->edges_n > 0;
   if (!is_bucket && (!group_column_is_extreme(c) || c->is_id)) return value;
@@ -102,8 +110,15 @@ static struct slice sorted_value(const struct grouping *grouping, const struct g
   return value_convert_to_utc(value, storage);
 }
 
+/* Returns true if different values may tie, by collation=caseless or nulls=last. */
+static bool has_options(const struct grouping *grouping) {
+  return grouping->is_caseless || grouping->puts_nulls_last;
+}
+
 static int compare_groups(const struct grouping *grouping, const struct group *a, const struct group *b,
-                          bool is_caseless, size_t *budget) {
+                          bool uses_options, size_t *budget) {
+  const bool is_caseless = uses_options && grouping->is_caseless;
+  const bool puts_nulls_last = uses_options && grouping->puts_nulls_last;
   int difference = 0;
   for (size_t i = 0; i < grouping->keys_n + grouping->fields_n && difference == 0; i++) {
     const struct group_sort_key key = key_at(grouping, i);
@@ -114,8 +129,8 @@ static int compare_groups(const struct grouping *grouping, const struct group *a
       continue;
     }
     char storage[2][UTC_VALUE_BYTES];
-    const struct slice x = sorted_value(grouping, a, key.column, storage[0], budget),
-                       y = sorted_value(grouping, b, key.column, storage[1], budget);
+    const struct slice x = sorted_value(grouping, a, key.column, puts_nulls_last, storage[0], budget),
+                       y = sorted_value(grouping, b, key.column, puts_nulls_last, storage[1], budget);
     if (is_caseless) {
       difference = order_compare_caseless(x, y, key.descends);
       budget_spend(budget, order_caseless_units(x) + order_caseless_units(y));
@@ -127,10 +142,10 @@ static int compare_groups(const struct grouping *grouping, const struct group *a
   return difference;
 }
 
-/* Groups have no ids, so their bytes decide between those that differ only in case. */
+/* Groups have no ids, so the plain order decides between those that the options tie. */
 static bool comes_before(const struct grouping *grouping, const struct group *a, const struct group *b,
                          size_t *budget) {
-  const int difference = grouping->is_caseless ? compare_groups(grouping, a, b, true, budget) : 0;
+  const int difference = has_options(grouping) ? compare_groups(grouping, a, b, true, budget) : 0;
   return (difference != 0 ? difference : compare_groups(grouping, a, b, false, budget)) < 0;
 }
 
@@ -141,7 +156,8 @@ static struct kept_group with_head(const struct grouping *grouping, struct group
   for (size_t i = 0; i < grouping->keys_n + grouping->fields_n && head.n < sizeof kept.head; i++) {
     char storage[UTC_VALUE_BYTES];
     const struct group_sort_key key = key_at(grouping, i);
-    const struct slice value = sorted_value(grouping, group, key.column, storage, budget);
+    const struct slice value =
+        sorted_value(grouping, group, key.column, grouping->puts_nulls_last, storage, budget);
     budget_spend(budget, 4 * (size_t)VALUE_UNITS + value.n / 4);
     if (grouping->is_caseless) budget_spend(budget, order_caseless_units(value));
     if (!place_head_append(&head, value, key.descends, grouping->is_caseless)) break;
@@ -207,7 +223,7 @@ bool group_order_skip(struct group_order *o, uint64_t count, bool is_greatest, s
   if (!passes_having(o, &(struct group){.count = count}, budget)) return true;
   if (o->kept.n < o->wanted) return false;
 
-  bool is_after = is_greatest && !grouping->is_caseless;
+  bool is_after = is_greatest && !has_options(grouping);
   if (grouping->keys_n > 0) {
     const uint64_t last = o->kept.at[0].group->count;
     const struct group_sort_key *key = &grouping->keys[0];

@@ -110,6 +110,14 @@ static uint64_t estimate_runs(const struct group_source *way, const struct sourc
   return (uint64_t)(runs * (double)source->candidates / (double)samples);
 }
 
+/* Estimates the different keys that count_distinct takes. Each costs about as much as a document. */
+static uint64_t estimate_counted_keys(const struct group_plan *p, struct group_source way,
+                                      uint64_t samples_max, size_t *budget) {
+  if (way.layout.counted_n < way.layout.parts_n) way.layout.counted_n = way.layout.parts_n;
+  way.layout = (struct group_layout){.parts_n = way.layout.counted_n};
+  return estimate_runs(&way, &p->found, samples_max, budget);
+}
+
 /* Returns the cost of adding so many entries, which are known to match, to their groups. */
 static double cost_of_matches(const struct group_plan *p, const struct group_source *way, uint64_t matches,
                               size_t *budget) {
@@ -123,7 +131,9 @@ static double cost_of_matches(const struct group_plan *p, const struct group_sou
   const bool ignores_runs = is_ideal || p->plan->goal.disabled & NO_ESTIMATES;
   const uint64_t runs =
       ignores_runs ? 0 : smaller_of(scalars, estimate_runs(way, &p->found, SAMPLES, budget));
-  const uint64_t read = l->totals == TOTALS_IN_DOCUMENTS ? matches : arrays + (l->has_extremes ? runs : 0);
+  uint64_t read = l->totals == TOTALS_IN_DOCUMENTS ? matches : arrays + (l->has_extremes ? runs : 0);
+  if (l->totals == TOTALS_IN_KEYS && l->counted_n > 0 && !ignores_runs)
+    read += smaller_of(scalars, estimate_counted_keys(p, *way, SAMPLES, budget));
   const uint64_t entries = ENTRIES_PER_RUN * runs + (l->totals == TOTALS_IN_KEYS ? scalars : 0);
   return cost_of_documents((double)read) + (double)entries * COST_ENTRY;
 }
@@ -139,6 +149,10 @@ static bool has_extremes_at_ends(const struct group_layout *l, const struct sour
  * runs, so it grows with the source, and must find no more than a third of what fits. */
 static bool may_overfill_table(const struct group_plan *p, const struct group_source *way, size_t *budget) {
   enum { KEY_BYTES = 64, SAMPLES_PER_TABLE = 24, SAMPLES_MAX = 1024, MARGIN = 3 };
+  /* Each document may have a value of its own for count_distinct. */
+  if (grouping_has_column(p->grouping, COLUMN_COUNT_DISTINCT) &&
+      p->found.candidates > GROUPS_BYTES_MAX / KEY_BYTES)
+    return true;
   const uint64_t fitting = GROUPS_BYTES_MAX / group_size(p->grouping, KEY_BYTES);
   if (p->found.candidates <= fitting / MARGIN) return false;
   const uint64_t samples = SAMPLES_PER_TABLE * (1 + p->found.candidates / fitting);

@@ -17,10 +17,6 @@ enum {
   NUMBERS_MAX = 1024,        /* so many are looked up without a pause */
 };
 
-struct ranks {
-  uint64_t at, end;
-};
-
 struct run {
   struct ranks ranks;
   struct field_key key;                     /* the leading parts of its first entry */
@@ -57,7 +53,7 @@ struct group_walk {
   struct source uncertain;           /* what is left to the scan; it owns only its ranges */
   ARRAY_OF(struct ranks) ranges;     /* those that the walk takes of the index's values, ascending */
   unsigned summed;                   /* bits: the parts of its keys that a sum or avg takes */
-  bool may_skip_groups;              /* no sum can meet an unfit value in them */
+  bool may_skip_groups;              /* no total can meet an unfit value in them */
   uint64_t *members;                 /* the bitmap of plan.intersection; NULL: all entries match */
 
   /* The current pass over a tree. */
@@ -161,11 +157,10 @@ static bool cut_string(struct value_key *part, size_t characters) {
   return seen >= characters && value_key_is_exact(value_key_slice(part));
 }
 
-/* Returns the JSON of a grouped field in a known run, or a slice without text if the field is missing. */
-static struct slice value_of_field(struct group_walk *w, const struct run *run, size_t field) {
-  const struct value_key *part = &run->parts[w->layout->part_of[field]];
+/* Returns the JSON of an exact part that is no container, or a slice without text if the field is missing. It
+ * may be in `out`. */
+static struct slice value_of_part(const struct value_key *part, struct bytes *out) {
   const struct slice content = {(const char *)part->bytes + 1, part->n - 1U};
-  struct bytes *out = &w->values[field];
   out->n = 0;
   switch ((enum key_rank)part->bytes[0]) {
   case KEY_NULL:
@@ -307,7 +302,8 @@ static struct group *add_count(struct group_walk *w, uint64_t count, size_t *bud
     w->group = groups_recall(w->groups, values);
   }
   if (w->group == NULL) {
-    for (size_t i = 0; i < fields_n; i++) values[i] = value_of_field(w, &w->run, i);
+    for (size_t i = 0; i < fields_n; i++)
+      values[i] = value_of_part(&w->run.parts[w->layout->part_of[i]], &w->values[i]);
     w->group = groups_find(w->groups, values, budget);
   }
   if (w->group != NULL) group_add_count(w->group, count);
@@ -398,6 +394,10 @@ static void add_entries(struct group_walk *w, size_t *budget) {
     case KEEPS_SUM:
       if (part->bytes[0] == KEY_NUMBER)
         decimal_add_key(group_sum(group, total), number_of_part(part), (uint32_t)count);
+      break;
+    case KEEPS_VALUES:
+      if (part->bytes[0] != KEY_MISSING && w->groups->error.n == 0)
+        groups_count_value(w->groups, group, column, value_of_part(part, &w->values[0]), budget);
     }
     budget_spend(budget, KEY_UNITS + part->n);
   }
@@ -515,7 +515,8 @@ static void find_summed_parts(struct group_walk *w) {
   const struct grouping *g = w->groups->grouping;
   w->may_skip_groups = true;
   for (size_t column = g->fields_n + 1; column < g->columns_n; column++) {
-    if (column_types[g->columns[column].kind].accumulator != KEEPS_SUM) continue;
+    if (g->columns[column].kind == COLUMN_COUNT_DISTINCT) w->may_skip_groups = false; /* it refuses objects */
+    if (!group_column_sums(&g->columns[column])) continue;
     if (w->layout->totals == TOTALS_IN_KEYS)
       w->summed |= 1U << w->layout->part_of[column];
     else

@@ -2,8 +2,8 @@
  *
  * An index that has the grouped fields holds the documents of a group side by side, in a *run* of entries. If
  * the filters are known to hold there, the run's length is its count, its key has the group's values, and the
- * extremes of the next field are at its ends. Its keys also have the numbers for sums. If other indexes
- * decide the filters, the walk counts those entries whose documents are in their intersection.
+ * extremes of the next field are at its ends. Its keys also have the values for sums and distinct counts. If
+ * other indexes decide the filters, the walk counts those entries whose documents are in their intersection.
  *
  * Documents are read only for what keys do not tell: containers, long values, and the spelling of an extreme.
  * Where query/group_plan.h finds no cheaper index, the scan supplies all documents. */

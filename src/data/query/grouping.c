@@ -13,6 +13,7 @@ const struct column_type column_types[COLUMN_KINDS] = {
     [COLUMN_MIN] = {"min", KEEPS_EXTREME, .descends = false},
     [COLUMN_MAX] = {"max", KEEPS_EXTREME, .descends = true},
     [COLUMN_AVG] = {"avg", KEEPS_SUM, decimal_write_average, .numbers_min = 1},
+    [COLUMN_COUNT_DISTINCT] = {"count_distinct", .accumulator = KEEPS_VALUES},
 };
 
 void grouping_close(struct grouping *g) {
@@ -30,6 +31,12 @@ void grouping_close(struct grouping *g) {
 size_t grouping_memory_bytes(const struct grouping *g) {
   const size_t having_bytes = g->having != NULL ? sizeof *g->having + g->having->filter_bytes : 0;
   return sizeof *g + having_bytes + g->edges_text.capacity + g->edges_n * sizeof *g->edges;
+}
+
+bool grouping_has_column(const struct grouping *g, enum column_kind kind) {
+  for (size_t i = 0; i < g->columns_n; i++)
+    if (g->columns[i].kind == kind) return true;
+  return false;
 }
 
 const struct json_path *grouping_plain_field(const struct grouping *g, size_t column) {
@@ -95,10 +102,11 @@ static bool add_column(struct grouping *g, enum column_kind kind, struct slice i
   const bool is_full = kind == COLUMN_GROUP ? g->fields_n == GROUP_FIELDS_MAX
                                             : g->columns_n == g->fields_n + 1 + GROUP_TOTALS_MAX;
   if (is_full) {
-    bytes_printf(message,
-                 "The parameter group takes up to %d fields, and sum, min, max and avg take up to %d "
-                 "together; give fewer fields.",
-                 GROUP_FIELDS_MAX, GROUP_TOTALS_MAX);
+    bytes_printf(
+        message,
+        "The parameter group takes up to %d fields, and sum, min, max, avg and count_distinct take up to %d "
+        "together; give fewer fields.",
+        GROUP_FIELDS_MAX, GROUP_TOTALS_MAX);
     return false;
   }
   uint64_t number;
@@ -109,6 +117,16 @@ static bool add_column(struct grouping *g, enum column_kind kind, struct slice i
         "price:gte=5&price:lte=9; for a number of documents, write limit=N. If a field is really named "
         "%.*s, put its name in double quotes.",
         parameter, parameter, (int)item.n, item.at);
+    return false;
+  }
+  /* As a field's name, created:10 would give the count 0 in silence. */
+  if (kind == COLUMN_COUNT_DISTINCT && item.n > 0 && item.at[item.n - 1] != '"' &&
+      memchr(item.at, ':', item.n) != NULL) {
+    bytes_printf(
+        message,
+        "The parameter count_distinct takes whole values. To count their beginnings, ask for "
+        "group=%.*s, and take the number of groups. If the field's name contains a colon, put it in quotes.",
+        (int)item.n, item.at);
     return false;
   }
   struct group_column *column = &g->columns[g->columns_n++];

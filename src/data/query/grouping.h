@@ -12,7 +12,7 @@
 
 enum {
   GROUP_FIELDS_MAX = 4,
-  GROUP_TOTALS_MAX = 16, /* fields of sum, min, max and avg together */
+  GROUP_TOTALS_MAX = 16, /* fields of sum, min, max, avg and count_distinct together */
   GROUP_COLUMNS_MAX = GROUP_FIELDS_MAX + 1 + GROUP_TOTALS_MAX,
   GROUP_CHARACTERS_MAX = 256,     /* the N of FIELD:N */
   BUCKET_EDGES_MAX = 4000,        /* enough for ten years of days */
@@ -24,11 +24,20 @@ enum {
  * that. An edge that ends with this mark takes its own date into its bucket too. */
 #define BUCKET_DAY_MARK " day"
 
-enum column_kind { COLUMN_GROUP, COLUMN_COUNT, COLUMN_SUM, COLUMN_MIN, COLUMN_MAX, COLUMN_AVG, COLUMN_KINDS };
+enum column_kind {
+  COLUMN_GROUP,
+  COLUMN_COUNT,
+  COLUMN_SUM,
+  COLUMN_MIN,
+  COLUMN_MAX,
+  COLUMN_AVG,
+  COLUMN_COUNT_DISTINCT,
+  COLUMN_KINDS
+};
 /* The aggregates. No switch over `accumulator` has a default, so the compiler reports a missing one. */
 extern const struct column_type {
   const char *name; /* of the query parameter, and of the field in the response */
-  enum { KEEPS_SUM = 1, KEEPS_EXTREME } accumulator; /* 0 for a grouped field and the count */
+  enum { KEEPS_SUM = 1, KEEPS_EXTREME, KEEPS_VALUES } accumulator; /* 0 for a grouped field and the count */
   void (*write_sum)(struct decimal, char text[DECIMAL_TEXT_BYTES]);
   uint64_t numbers_min; /* with fewer numbers in its sum, the result is null */
   bool descends;        /* the extreme is the greatest value */
@@ -49,8 +58,12 @@ static inline bool group_column_is_extreme(const struct group_column *column) {
   return column_types[column->kind].accumulator == KEEPS_EXTREME;
 }
 
+static inline bool group_column_sums(const struct group_column *column) {
+  return column_types[column->kind].accumulator == KEEPS_SUM;
+}
+
 static inline bool group_column_is_number(const struct group_column *column) {
-  return column->kind == COLUMN_COUNT || column_types[column->kind].accumulator == KEEPS_SUM;
+  return column->kind == COLUMN_COUNT || column->kind == COLUMN_COUNT_DISTINCT || group_column_sums(column);
 }
 
 struct grouping {
@@ -63,7 +76,8 @@ struct grouping {
     bool descends;
   } keys[QUERY_KEYS_MAX];
   size_t keys_n;
-  bool is_caseless; /* the groups are sorted as with collation=caseless */
+  bool is_caseless;     /* the groups are sorted as with collation=caseless */
+  bool puts_nulls_last; /* and as with nulls=last */
 
   struct query *having;    /* see query/having.h; owned, or NULL */
   uint64_t tested_columns; /* a bit for each column that it names */
@@ -97,6 +111,7 @@ struct compared_rows grouping_compare_with_edge(const struct grouping *, size_t 
  * marked edge, since the keys right after it are in another bucket. */
 bool grouping_find_end_of_bucket(const struct grouping *, struct slice key, struct value_key *end,
                                  size_t *budget);
+bool grouping_has_column(const struct grouping *, enum column_kind);
 /* Returns the field of a column, or NULL if its path has a *. */
 const struct json_path *grouping_plain_field(const struct grouping *, size_t column);
 /* Returns true if the ends of an index's runs can supply the totals: there are none, or only the min and max

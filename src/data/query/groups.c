@@ -1,7 +1,6 @@
 #include "query/groups.h"
 
 #include <assert.h>
-#include <inttypes.h>
 #include <sodium.h>
 #include <stdlib.h>
 
@@ -11,8 +10,7 @@
 
 enum {
   BLOCK_BYTES = 64 * 1024,
-  VALUE_UNITS = 8,     /* cost of handling one value, apart from its bytes */
-  DECIMAL_UNITS = 256, /* cost of writing a struct decimal as text */
+  VALUE_UNITS = 8, /* cost of handling one value, apart from its bytes */
 };
 
 struct group_block {
@@ -42,6 +40,7 @@ static void end_current_group(struct groups *g, size_t *budget) {
   g->bytes -= group_order_add(&g->order, g->current, /* is_owned */ true, budget);
   g->current = NULL;
   g->latest.group = NULL;
+  distinct_end_counts(&g->current_values);
 }
 
 /* ---- The table ----
@@ -80,17 +79,30 @@ static void *allocate_in_block(struct groups *g, size_t bytes) {
   return g->block->bytes + g->block->used_bytes - bytes;
 }
 
+static size_t values_bytes(const struct groups *g) {
+  return g->table_values.bytes + g->current_values.bytes;
+}
+
 static bool has_space(const struct groups *g, size_t n, size_t bytes_of_each) {
-  return g->bytes + n * bytes_of_each <= g->bytes_max &&
+  return g->bytes + values_bytes(g) + n * bytes_of_each <= g->bytes_max &&
          (g->order.wanted != UINT64_MAX || g->n + n <= GROUPS_MAX);
 }
 
-static bool require_space(struct groups *g, size_t bytes) {
-  if (has_space(g, 1, bytes)) return true;
+/* Sets g->error unless `n` more groups fit. */
+static bool require_space(struct groups *g, size_t n, size_t bytes_of_each) {
+  if (has_space(g, n, bytes_of_each)) return true;
+  if (values_bytes(g) > g->bytes_max / 2) {
+    bytes_printf(
+        &g->error,
+        "The values of count_distinct need more than %zu MiB. Add filters, or declare an index on the "
+        "counted field, ask for group=FIELD&limit=1, and take the number of groups.",
+        g->bytes_max / 1024 / 1024);
+    return false;
+  }
   if (g->order.wanted == UINT64_MAX)
     bytes_printf(&g->error,
-                 "The result has more than %s groups, or needs more than %d MiB. Add a limit or filters",
-                 GROUPED(GROUPS_MAX), GROUPS_BYTES_MAX / 1024 / 1024);
+                 "The result has more than %s groups, or needs more than %zu MiB. Add a limit or filters",
+                 GROUPED(GROUPS_MAX), g->bytes_max / 1024 / 1024);
   else
     bytes_printf(&g->error,
                  "The groups need more than %zu MiB. Declare an index on their fields, add filters",
@@ -113,7 +125,7 @@ static struct group *find_or_add_group(struct groups *g, struct slice key, size_
     }
 
   const size_t bytes = group_bytes(g, key.n);
-  if (!require_space(g, bytes)) return NULL;
+  if (!require_space(g, 1, bytes)) return NULL;
   struct group *group =
       memset(g->are_consecutive ? memory_alloc(bytes) : allocate_in_block(g, bytes), 0, bytes);
   *group = (struct group){.hash = (uint32_t)hash, .key_bytes = (uint32_t)key.n};
@@ -134,6 +146,8 @@ void groups_open(struct groups *g, const struct grouping *grouping, const uint8_
   *g = (struct groups){.grouping = grouping, .bytes_max = GROUPS_BYTES_MAX};
   group_order_open(&g->order, grouping);
   memcpy(g->seed, seed, sizeof g->seed);
+  g->table_values.seed = g->seed;
+  g->current_values.seed = g->seed;
   *ARRAY_PUSH(g->chains) = NULL;
   /* The group of all matches exists even without documents. */
   if (grouping->fields_n == 0) find_or_add_group(g, slice_of(""), &uncharged);
@@ -142,10 +156,10 @@ void groups_open(struct groups *g, const struct grouping *grouping, const uint8_
 void groups_limit(struct groups *g, uint64_t offset, uint64_t limit, uint64_t memory_bytes) {
   assert(limit > 0);
   g->wants_all = limit >= UINT64_MAX - offset;
-  if (g->wants_all && g->grouping->having == NULL) return;
-  g->order.wanted = g->wants_all ? GROUPS_MAX : offset + limit;
-  if (memory_bytes > GROUPS_BYTES_MAX)
-    g->bytes_max = (size_t)smaller_of(memory_bytes, GROUPS_LIMITED_BYTES_MAX);
+  const bool takes_any_number = !g->wants_all || g->grouping->having != NULL;
+  if (takes_any_number) g->order.wanted = g->wants_all ? GROUPS_MAX : offset + limit;
+  if (takes_any_number || grouping_has_column(g->grouping, COLUMN_COUNT_DISTINCT))
+    g->bytes_max = groups_bytes_allowed(memory_bytes);
 }
 
 void groups_close(struct groups *g) {
@@ -159,6 +173,9 @@ void groups_close(struct groups *g) {
   bytes_close(&g->error);
   json_values_close(&g->values);
   group_order_close(&g->order);
+  distinct_close(&g->table_values);
+  distinct_close(&g->current_values);
+  free(g->counted.at);
   free(g->current);
   free(g->cache);
   free((void *)g->by_key);
@@ -171,6 +188,7 @@ size_t groups_memory_bytes(const struct groups *g) {
   size_t bytes =
       g->bytes + group_order_memory_bytes(&g->order) + sizeof *g->block + pointers * sizeof(struct group *);
   for (size_t i = 0; i < GROUP_FIELDS_MAX; i++) bytes += g->texts[i].capacity;
+  bytes += values_bytes(g) + ARRAY_BYTES(g->counted);
   return bytes + g->scratch.capacity + (g->cache != NULL ? sizeof *g->cache << g->cache_bits : 0);
 }
 
@@ -245,112 +263,29 @@ static void add_number(struct groups *g, struct decimal *sum, struct slice numbe
                DECIMAL_DIGITS_MAX);
 }
 
-static void reject_long_value(struct groups *g) {
-  bytes_printf(begin_error(g), "a value of more than %d bytes. Leave it out with a filter.",
-               GROUP_VALUE_BYTES_MAX);
+static void reject_value(struct groups *g, enum group_text_fault fault) {
+  group_text_explain(fault, g->column < g->grouping->fields_n, begin_error(g));
 }
 
-/* Appends a number that a struct decimal cannot hold, in the form 1.5e-60. Rounding would merge groups. */
-static void append_with_exponent(struct groups *g, struct slice value, struct bytes *out) {
-  static const int64_t exponent_max = 1000000000000000; /* json_number_parts() is exact up to here */
-  const struct json_number number = json_number_parts(value);
-  if (value.n > GROUP_VALUE_BYTES_MAX) {
-    reject_long_value(g);
-    return;
-  }
-  if (number.integers > exponent_max || number.integers < -exponent_max) {
-    bytes_append_string(begin_error(g), "a number with a huge exponent. Leave it out with a filter.");
-    return;
-  }
-  if (number.is_negative) bytes_append_string(out, "-");
-  for (size_t i = 0; i < number.digits.n; i++) {
-    if (i == 1) bytes_append_string(out, ".");
-    if (number.digits.at[i] != '.') bytes_append(out, &number.digits.at[i], 1);
-  }
-  bytes_printf(out, "e%" PRId64, number.integers - 1);
-}
-
-static struct slice first_characters(struct slice text, size_t characters) {
-  size_t seen = 0;
-  for (size_t i = 0; i < text.n; i++) {
-    if ((text.at[i] & 0xc0) == 0x80) continue; /* a continuation byte of UTF-8 */
-    if (seen == characters) return (struct slice){text.at, i};
-    seen++;
-  }
-  return text;
-}
-
-/* Appends the first `characters` of a string, or all, with only the escapes that JSON requires. */
-static void append_string(struct groups *g, struct slice string, size_t characters, struct bytes *out) {
-  struct slice rest = {string.at + 1, string.n - 2};
-  struct slice text = {rest.at, (size_t)smaller_of(rest.n, GROUP_VALUE_BYTES_MAX + 1)};
-  const bool is_escaped = memchr(text.at, '\\', text.n) != NULL;
-  if (is_escaped) {
-    g->scratch.n = 0;
-    json_decode_step(&rest, GROUP_VALUE_BYTES_MAX + 1, &g->scratch);
-    text = slice_of_bytes(&g->scratch);
-  }
-  if (characters > 0) text = first_characters(text, characters);
-  if (text.n > GROUP_VALUE_BYTES_MAX) {
+/* Takes the number of the current column's values so far. Each goes with all those of the earlier fields. */
+static void limit_combinations(struct groups *g, size_t values_n) {
+  size_t combinations = values_n;
+  for (size_t i = 0; i < g->column && i < g->grouping->fields_n; i++) combinations *= g->texts_n[i];
+  if (combinations > GROUPS_OF_DOCUMENT_MAX && g->error.n == 0)
     bytes_printf(begin_error(g),
-                 "a string of more than %d bytes. Group by its first characters: add :100 to "
-                 "the field.",
-                 GROUP_VALUE_BYTES_MAX);
-  } else if (is_escaped) {
-    name_quote(text, out);
-  } else {
-    bytes_append(out, string.at, 1 + text.n);
-    bytes_append(out, "\"", 1);
-  }
+                 "more than %s elements, or combinations of elements, in its arrays. %s other fields, or "
+                 "leave the document out with a filter.",
+                 GROUPED(GROUPS_OF_DOCUMENT_MAX), g->column < g->grouping->fields_n ? "Group by" : "Count");
 }
 
-/* Objects and arrays have no order, and many spellings. Only the empty object is simple enough for a group.
- */
-static void append_container(struct groups *g, struct slice value, struct bytes *out) {
-  struct json_cursor cursor = json_open(value);
-  struct slice name, inner;
-  if (json_type(value) == JSON_ARRAY)
-    bytes_append_string(begin_error(g), "an array within an array there. To group by the inner elements, add "
-                                        ".* to the path. Or leave the document out with a filter.");
-  else if (json_next_member(&cursor, &name, &inner))
-    bytes_append_string(begin_error(g),
-                        "an object there. Group by the object's fields, as in "
-                        "group=place.city,place.zip. Or leave the document out with a filter.");
-  else
-    bytes_append_string(out, "{}");
-}
-
-/* Adds a value to the current field's texts. Equal values get the same text, whatever their spelling. */
+/* Adds a value to the current field's texts. */
 static void collect_field_text(struct groups *g, struct slice value, size_t *budget) {
   struct bytes *out = &g->texts[g->column];
-  const enum json_type type = json_type(value);
-  if (type == JSON_STRING) {
-    append_string(g, value, g->grouping->columns[g->column].characters, out);
-  } else if (type == JSON_ARRAY || type == JSON_OBJECT) {
-    append_container(g, value, out);
-  } else if (type != JSON_NUMBER ||
-             (value.n <= DECIMAL_DIGITS_MAX && json_is_integer(value) && !slice_is(value, "-0"))) {
-    bytes_append_slice(out, value);
-  } else if (!decimal_holds_exactly(value)) {
-    append_with_exponent(g, value, out);
-    budget_spend(budget, DECIMAL_UNITS);
-  } else {
-    struct decimal number = {0};
-    char text[DECIMAL_TEXT_BYTES];
-    add_number(g, &number, value);
-    decimal_write_sum(number, text);
-    bytes_append_string(out, text);
-    budget_spend(budget, DECIMAL_UNITS);
-  }
+  const enum group_text_fault fault =
+      group_text_append(value, g->grouping->columns[g->column].characters, &g->scratch, out, budget);
+  if (fault != GROUP_TEXT_FINE) reject_value(g, fault);
   bytes_append(out, "", 1);
-  size_t combinations = ++g->texts_n[g->column];
-  for (size_t i = 0; i < g->column; i++) combinations *= g->texts_n[i];
-  if (combinations > GROUPS_OF_DOCUMENT_MAX && g->error.n == 0)
-    bytes_printf(
-        begin_error(g),
-        "more than %s elements, or combinations of elements, in its arrays. Group by other fields, or "
-        "leave the document out with a filter.",
-        GROUPED(GROUPS_OF_DOCUMENT_MAX));
+  limit_combinations(g, ++g->texts_n[g->column]);
 }
 
 static void collect_field_value(struct groups *g, struct slice value, size_t *budget) {
@@ -424,10 +359,27 @@ static void collect_total_value(struct groups *g, union group_total *totals, str
   case KEEPS_EXTREME:
     if (type != JSON_NUMBER && type != JSON_STRING) break;
     if (is_too_long(g, value))
-      reject_long_value(g);
+      reject_value(g, GROUP_TEXT_LONG_VALUE);
     else
       keep_extreme(column, total, value);
+    break;
+  case KEEPS_VALUES: /* they need their group */
+    *ARRAY_PUSH(g->counted) = (struct counted_value){value, g->column};
+    limit_combinations(g, g->counted.n);
   }
+}
+
+void groups_count_value(struct groups *g, struct group *group, size_t column, struct slice value,
+                        size_t *budget) {
+  struct distinct_set *set = group == g->current ? &g->current_values : &g->table_values;
+  struct distinct_count *count = &group->totals[column - g->grouping->fields_n - 1].distinct;
+  const enum group_text_fault fault = distinct_add(set, count, value, budget);
+  if (fault == GROUP_TEXT_FINE) {
+    require_space(g, 0, 0);
+    return;
+  }
+  g->column = column;
+  reject_value(g, fault);
 }
 
 /* Takes a column whose path has met an array. */
@@ -561,8 +513,13 @@ static bool add_to_cached_group(struct groups *g, size_t *budget) {
   struct group *group = groups_recall(g, values);
   if (group == NULL) return false;
   if (!g->has_counted) group->count++;
-  for (g->column = grouping->fields_n + 1; g->column < grouping->columns_n && g->error.n == 0; g->column++)
-    if (values[g->column].at != NULL) collect_total_value(g, group->totals, values[g->column]);
+  for (g->column = grouping->fields_n + 1; g->column < grouping->columns_n && g->error.n == 0; g->column++) {
+    if (values[g->column].at == NULL) continue;
+    if (grouping->columns[g->column].kind == COLUMN_COUNT_DISTINCT)
+      groups_count_value(g, group, g->column, values[g->column], budget);
+    else
+      collect_total_value(g, group->totals, values[g->column]);
+  }
   budget_spend(budget, units);
   return true;
 }
@@ -604,8 +561,25 @@ static void add_to_group(struct groups *g, struct group *group, size_t *budget) 
       keep_extreme(column, &group->totals[i], total_extreme(column, &g->totals[i]));
       budget_spend(budget,
                    total_extreme(column, &g->totals[i]).n + total_extreme(column, &group->totals[i]).n);
+      break;
+    case KEEPS_VALUES: /* there may be many, so count_values() adds them in steps */
+      assert(!g->subtracts);
+      g->counting = group;
+      g->counted_n = 0;
     }
   }
+}
+
+/* Gives the document's latest group its values for count_distinct. Returns false if the budget ran out. */
+static bool count_values(struct groups *g, size_t *budget) {
+  for (; g->counting != NULL && g->counted_n < g->counted.n && g->error.n == 0; g->counted_n++) {
+    if (*budget == 0) return false;
+    const struct counted_value *counted = &g->counted.at[g->counted_n];
+    groups_count_value(g, g->counting, counted->column, counted->value, budget);
+    budget_spend(budget, 1);
+  }
+  g->counting = NULL;
+  return true;
 }
 
 bool groups_add_document(struct groups *g, size_t *budget) {
@@ -613,21 +587,24 @@ bool groups_add_document(struct groups *g, size_t *budget) {
   if (!g->is_collecting) {
     if (add_to_cached_group(g, budget)) return true;
     g->is_collecting = true;
+    g->has_combination = true;
     g->column = 0;
+    g->counted.n = 0;
     clear_values(g);
     memset(g->totals, 0, totals_n(g->grouping) * sizeof *g->totals);
   }
   for (; g->column < g->grouping->columns_n && g->error.n == 0; g->column++)
     if (!collect_column(g, budget)) return false;
-  while (g->error.n == 0) {
-    const bool has_more = take_combination(g);
+
+  while (count_values(g, budget)) {
+    if (g->error.n > 0 || !g->has_combination) return true;
+    if (*budget == 0) break;
+    g->has_combination = take_combination(g);
     struct group *group = find_or_add_group(g, slice_of_bytes(&g->scratch), budget);
     if (group != NULL && group->last_document != g->documents) add_to_group(g, group, budget);
     remember_group(g, group, budget);
-    if (!has_more) break;
-    if (*budget == 0) return false;
   }
-  return true;
+  return false;
 }
 
 struct group *groups_find(struct groups *g, const struct slice *values, size_t *budget) {
@@ -674,24 +651,10 @@ static uint64_t find_simple_rows(const struct grouping *grouping, struct json_co
     if (c == grouping->fields_n) continue;
     if (grouping->columns[c].field.rest.n > 0) return 0;
     const struct json_column *column = columns.by_path[grouping->columns[c].field.path];
-    if (c > grouping->fields_n && !group_column_is_extreme(&grouping->columns[c])) {
-      rows = unfit_drop_rows(column, columns, rows);
-      continue;
-    }
-    rows &= ~column->rows[ROWS_IN_ARRAYS];
-    FOR_EACH_BIT (i, rows & column->rows[ROWS_TEXTS] & ~column->rows[ROWS_COPIED])
-      if (column->positions[i].bytes > ROW_KEY_BYTES) rows &= ~bit_at(i);
-    rows &= ~column->rows[ROWS_PRESENT] | column->rows[ROWS_TEXTS] | column_numbers(column) |
-            column->rows[ROWS_WORDS];
+    rows = group_column_sums(&grouping->columns[c]) ? unfit_drop_rows(column, columns, rows)
+                                                    : group_text_keep_simple_rows(column, rows);
   }
   return rows;
-}
-
-/* Drops the zeros at the end of a fraction, and then a point without digits. */
-static struct slice trim_fraction(struct slice decimal) {
-  while (decimal.at[decimal.n - 1] == '0') decimal.n--;
-  if (decimal.at[decimal.n - 1] == '.') decimal.n--;
-  return decimal;
 }
 
 /* Appends a field to the keys. Returns the rows for which that was possible. */
@@ -699,8 +662,7 @@ static uint64_t append_to_keys(struct row_keys *keys, const struct group_column 
                                struct json_columns columns, uint64_t rows) {
   const struct json_column *column = columns.by_path[field->field.path];
   FOR_EACH_BIT (i, rows) {
-    struct slice value = column_value(column, columns.bases, i);
-    if ((column->rows[ROWS_DECIMALS] >> i & 1) != 0) value = trim_fraction(value);
+    const struct slice value = group_text_of_row(column, columns.bases, i);
     const bool is_cut = field->characters > 0 && value.n > field->characters + 2 && value.at[0] == '"';
     const size_t n = is_cut ? field->characters + 2 : value.n;
     const uint64_t first_word = column_read_word(value.at, n);
@@ -803,6 +765,12 @@ static void add_total_of_rows(struct groups *g, size_t total, struct json_column
         *extreme = value_at_position(column_base(columns.bases, i),
                                      column->positions[i]); /* a copy may be evicted */
     }
+    break;
+  case KEEPS_VALUES: {
+    struct distinct_count *counts[COLUMN_ROWS_MAX];
+    FOR_EACH_BIT (i, rows) counts[i] = &groups[i]->totals[total].distinct;
+    distinct_add_rows(&g->table_values, counts, column, columns.bases, rows, budget);
+  }
   }
 }
 

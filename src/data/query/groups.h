@@ -32,16 +32,20 @@
 
 enum {
   GROUPS_MAX = 100000,                           /* in a result without a limit */
-  GROUPS_BYTES_MAX = 64 * 1024 * 1024,           /* without a limit and `having` */
+  GROUPS_BYTES_MAX = 64 * 1024 * 1024,           /* without a limit, `having` and count_distinct */
   GROUPS_LIMITED_BYTES_MAX = 1024 * 1024 * 1024, /* with one; freeing more would take too long for one turn */
   GROUPS_OF_DOCUMENT_MAX = 10000,                /* combinations of the elements of one document's arrays */
-  GROUP_VALUE_BYTES_MAX = 1024,                  /* of a value in group, min or max */
 };
 
 /* Remembers the group of some values, as a document or a key spells them. */
 struct group_cache_entry {
   uint64_t spellings[7]; /* each ends in NUL, and NULs fill the rest */
   struct group *group;   /* not owned; NULL if the entry is unused */
+};
+
+struct counted_value {
+  struct slice value; /* in the current document */
+  size_t column;
 };
 
 struct groups {
@@ -54,7 +58,7 @@ struct groups {
   /* The caller sets this for documents that it has counted and summed already. They add only to min and max.
    */
   bool has_counted;
-  /* The caller sets this to take out documents that it will add later. That does not work for min and max.
+  /* The caller sets this to take out documents that it will add later. That works only for counts and sums.
    * Counts wrap around meanwhile, and groups_sort() drops the groups that end up empty. */
   bool subtracts;
 
@@ -62,6 +66,9 @@ struct groups {
   bool wants_all;           /* `order` must have space for all groups that pass `having` */
   size_t bytes, bytes_max;  /* of the groups in the table, and of those that `order` owns */
   struct group *current;    /* the latest consecutive group, unless that is in the table; owned, or NULL */
+
+  /* The values of count_distinct. They count towards `bytes_max`. */
+  struct distinct_set table_values, current_values;
 
   uint8_t seed[JSON_SEED_BYTES];   /* secret, so that clients cannot provoke hash collisions */
   ARRAY_OF(struct group *) chains; /* the hash table */
@@ -93,13 +100,23 @@ struct groups {
   size_t texts_n[GROUP_FIELDS_MAX];
   size_t at[GROUP_FIELDS_MAX]; /* offsets in `texts` of the next combination */
   union group_total totals[GROUP_TOTALS_MAX];
+  ARRAY_OF(struct counted_value) counted; /* its values for count_distinct */
+  struct group *counting; /* its latest group, which has the first `counted_n` of them; or NULL */
+  size_t counted_n;
+  bool has_combination; /* it has a further group */
   struct bytes scratch; /* owned */
 };
 
+/* Returns the part of `memory_bytes` that many groups or values may take. */
+static inline size_t groups_bytes_allowed(uint64_t memory_bytes) {
+  return memory_bytes > GROUPS_BYTES_MAX ? (size_t)smaller_of(memory_bytes, GROUPS_LIMITED_BYTES_MAX)
+                                         : GROUPS_BYTES_MAX;
+}
+
+/* The struct must not move afterwards. */
 void groups_open(struct groups *, const struct grouping *, const uint8_t seed[JSON_SEED_BYTES]);
 /* Says which groups will be taken; `limit` may be UINT64_MAX. With a limit or `having`, there may be any
- * number of groups, in up to `memory_bytes`, which is kept between GROUPS_BYTES_MAX and
- * GROUPS_LIMITED_BYTES_MAX. */
+ * number of groups. They may then take groups_bytes_allowed(), and so may the values of count_distinct. */
 void groups_limit(struct groups *, uint64_t offset, uint64_t limit, uint64_t memory_bytes);
 static inline bool groups_keep_few(const struct groups *g) {
   return g->order.wanted <= GROUPS_MAX;
@@ -133,6 +150,8 @@ struct group *groups_find(struct groups *, const struct slice *values, size_t *b
 void group_add_count(struct group *, uint64_t count);
 /* `total` counts from the first column after the count. */
 struct decimal *group_sum(struct group *, size_t total);
+/* Adds a value to a column of count_distinct. It may set groups->error. */
+void groups_count_value(struct groups *, struct group *, size_t column, struct slice value, size_t *budget);
 /* Applies group_order_skip() to the next consecutive group. */
 bool groups_skip(struct groups *, uint64_t count, bool is_greatest, size_t *budget);
 

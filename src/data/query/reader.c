@@ -28,6 +28,36 @@ static struct value_key key_part_of_field(const struct field_key *key, size_t fi
   return part;
 }
 
+static uint64_t count_ranks(struct ranks ranks) {
+  return ranks.end - ranks.at;
+}
+
+/* Sets apart the entries of a new level that come last, although the tree has them first or is read
+ * backwards. */
+static void set_last_entries_apart(struct range_reader *r, struct reader_level *level, size_t field,
+                                   bool descends) {
+  const uint64_t end = level->end;
+  struct field_key key;
+  if (r->puts_nulls_last) {
+    field_cursor_key(&r->cursor, level->at, &key);
+    if (key_part_of_field(&key, field).bytes[0] == KEY_NULL) {
+      field_key_keep_parts(&key, field + 1);
+      level->nulls.at = level->at;
+      level->nulls.end = clamp(field_tree_prefix_end(r->cursor.tree, field_key_slice(&key)), level->at, end);
+      level->at = level->nulls.end;
+      r->searches++;
+    }
+  }
+  if (!descends && count_ranks(level->nulls) == 0) return;
+
+  field_cursor_key(&r->cursor, end - 1, &key);
+  if (key_part_of_field(&key, field).bytes[0] != KEY_MISSING) return;
+  field_key_keep_parts(&key, field + 1);
+  level->end = clamp(field_tree_prefix_begin(r->cursor.tree, field_key_slice(&key)), level->at, end);
+  level->missing = (struct ranks){level->end, end};
+  r->searches++;
+}
+
 /* Moves on to the entries [at, end), which have equal values in the fields of all open levels. Opens the next
  * level on them if they can be ordered further. Otherwise they become the current group. */
 static void open_level_or_group(struct range_reader *r, uint64_t at, uint64_t end, bool is_exact) {
@@ -39,15 +69,61 @@ static void open_level_or_group(struct range_reader *r, uint64_t at, uint64_t en
   }
   const size_t field = r->range->fixed + r->depth;
   struct reader_level *level = &r->levels[r->depth];
-  *level = (struct reader_level){at, end, end, end};
-  if (!r->descends[r->depth++]) return;
-  struct field_key key;
-  field_cursor_key(&r->cursor, end - 1, &key);
-  if (key_part_of_field(&key, field).bytes[0] != KEY_MISSING) return;
-  field_key_keep_parts(&key, field + 1);
-  level->end = level->missing_at =
-      clamp(field_tree_prefix_begin(r->cursor.tree, field_key_slice(&key)), at, end);
-  r->searches++;
+  *level = (struct reader_level){.at = at, .end = end};
+  set_last_entries_apart(r, level, field, r->descends[r->depth++]);
+}
+
+static bool has_nulls_and_missing(const struct reader_level *level) {
+  return count_ranks(level->nulls) > 0 && count_ranks(level->missing) > 0;
+}
+
+/* Returns true if only their ids order the entries that tie in the deepest level. */
+static bool orders_ties_by_id(const struct range_reader *r) {
+  return r->decides_order && r->depth == r->levels_n;
+}
+
+/* Makes one group of the deepest level's nulls and missing values, and leaves that level empty. */
+static void tie_nulls_with_missing(struct range_reader *r) {
+  struct reader_level *level = &r->levels[r->depth - 1];
+  r->tied = level->missing;
+  open_level_or_group(r, level->nulls.at, level->nulls.end, false);
+  *level = (struct reader_level){0};
+}
+
+/* Makes a group of the one null or missing value in the deepest level whose id comes next. */
+static void merge_next_entry(struct range_reader *r) {
+  struct reader_level *level = &r->levels[r->depth - 1];
+  const bool descends = r->range->ids_descend;
+  const uint64_t null = descends ? level->nulls.end - 1 : level->nulls.at;
+  const uint64_t missing = descends ? level->missing.end - 1 : level->missing.at;
+  const struct slice id_of_null = store_record_id(field_cursor_document(&r->cursor, null));
+  const struct slice id_of_missing = store_record_id(field_cursor_document(&r->cursor, missing));
+  r->searches += 2;
+
+  struct ranks *next =
+      (slice_compare(id_of_null, id_of_missing) < 0) != descends ? &level->nulls : &level->missing;
+  const uint64_t rank = descends ? --next->end : next->at++;
+  open_level_or_group(r, rank, rank + 1, true);
+}
+
+/* Moves on to the next entries that the deepest level has set apart, or else closes that level. */
+static void advance_to_last_entries(struct range_reader *r) {
+  struct reader_level *level = &r->levels[r->depth - 1];
+  level->at = level->end;
+  if (has_nulls_and_missing(level)) {
+    if (orders_ties_by_id(r))
+      merge_next_entry(r);
+    else
+      tie_nulls_with_missing(r);
+    return;
+  }
+
+  const struct ranks last = count_ranks(level->nulls) > 0 ? level->nulls : level->missing;
+  *level = (struct reader_level){0};
+  if (last.at < last.end)
+    open_level_or_group(r, last.at, last.end, true);
+  else
+    r->depth--;
 }
 
 /* Moves on to the entries that share a value with the one `distance` entries into the deepest level. Removes
@@ -57,12 +133,7 @@ static uint64_t advance_to_value(struct range_reader *r, uint64_t distance) {
   const bool descends = r->descends[r->depth - 1];
   const uint64_t left = level->end - level->at;
   if (distance >= left) {
-    const struct reader_level rest = *level;
-    *level = (struct reader_level){0};
-    if (rest.missing_at < rest.missing_end)
-      open_level_or_group(r, rest.missing_at, rest.missing_end, true);
-    else
-      r->depth--;
+    advance_to_last_entries(r);
     return left;
   }
   uint64_t at = descends ? level->end - 1 - distance : level->at + distance, end = at + 1;
@@ -106,21 +177,22 @@ uint64_t reader_skip(struct range_reader *r, uint64_t n) {
 
 uint64_t reader_count_with_ties(struct range_reader *r, uint64_t n) {
   enum { LARGE_GROUP_PAGES = 8 };
-  const uint64_t of_cursor = r->end - r->at;
+  const uint64_t of_cursor = r->end - r->at + count_ranks(r->tied);
   assert(n > 0);
   /* The cursor's position within its group is unknown. Most pages end in the same group if that is large. */
   if (!r->is_in_order && of_cursor >= LARGE_GROUP_PAGES * n) return of_cursor;
   const uint64_t known = r->is_in_order ? of_cursor : 0;
   if (known >= n) return n;
   r->at = r->end;
+  r->tied = (struct ranks){0};
   const uint64_t before = of_cursor + reader_skip(r, n - 1 - known);
-  return before + (r->is_in_order ? 1 : r->end - r->at);
+  return before + (r->is_in_order ? 1 : r->end - r->at + count_ranks(r->tied));
 }
 
 bool reader_count_left(const struct range_reader *r, uint64_t *n) {
-  *n = r->end - r->at;
+  *n = r->end - r->at + count_ranks(r->tied);
   for (const struct reader_level *level = r->levels; level < r->levels + r->depth; level++)
-    *n += level->end - level->at + level->missing_end - level->missing_at;
+    *n += level->end - level->at + count_ranks(level->missing) + count_ranks(level->nulls);
   return r->at == r->end || r->is_in_order;
 }
 
@@ -137,6 +209,8 @@ static void open_range(struct range_reader *r, const struct store_view *view, co
   r->batch_n = 0;
   r->at = 0;
   r->end = 0;
+  r->tied = (struct ranks){0};
+  r->puts_nulls_last = query->puts_nulls_last;
   r->prefetched_at = 0;
   r->prefetched_end = 0;
   r->decides_order = false;
@@ -175,6 +249,38 @@ static void skip_to_id(struct range_reader *r, const struct query *query, const 
     r->at = clamp(rank, r->at, r->end);
 }
 
+/* Drops the entries before the cursor from those that have only `type` behind the parts of `prefix`. */
+static struct ranks skip_to_id_among(struct range_reader *r, const struct query *query,
+                                     const struct place *after, struct field_key prefix, enum key_rank type,
+                                     struct ranks entries) {
+  struct value_key value;
+  value_key_first(&value, type);
+  field_key_append(&prefix, &value);
+  r->at = entries.at;
+  r->end = entries.end;
+  skip_to_id(r, query, after, field_tree_rank(r->range->tree, field_key_slice(&prefix), after->id));
+  r->searches++;
+
+  entries = (struct ranks){r->at, r->end};
+  r->at = r->end;
+  return entries;
+}
+
+/* The cursor lacks the value of its sort key `key`, and the deepest level has both kinds that tie with it. */
+static void skip_to_cursor_among_nulls(struct range_reader *r, const struct query *query,
+                                       const struct place *after, size_t key,
+                                       const struct field_key *prefix) {
+  struct reader_level *level = &r->levels[r->depth - 1];
+  level->at = level->end;
+  /* A later key on a constant field may put all the entries before the cursor, or behind it. */
+  if (!orders_ties_by_id(r) || key + 1 < r->range->keys_n) {
+    tie_nulls_with_missing(r);
+    return;
+  }
+  level->nulls = skip_to_id_among(r, query, after, *prefix, KEY_NULL, level->nulls);
+  level->missing = skip_to_id_among(r, query, after, *prefix, KEY_MISSING, level->missing);
+}
+
 /* Positions the reader at the cursor `after`, by dropping from each level the entries that sort before it. */
 static void skip_to_cursor(struct range_reader *r, const struct query *query, const struct place *after) {
   const struct range *range = r->range;
@@ -192,7 +298,8 @@ static void skip_to_cursor(struct range_reader *r, const struct query *query, co
     value_key_in_order(&value, after->values[i], query->is_caseless);
     const bool is_missing = value.bytes[0] == KEY_MISSING;
     if (range->fields[i] < range->fixed + r->depth) { /* all these entries have the same value here */
-      const struct value_key own = key_part_of_field(&key, range->fields[i]);
+      struct value_key own = key_part_of_field(&key, range->fields[i]);
+      if (r->puts_nulls_last && own.bytes[0] == KEY_NULL) value_key_first(&own, KEY_MISSING);
       const int difference = slice_compare(value_key_slice(&own), value_key_slice(&value));
       if (difference == 0) continue;
       const bool is_reversed = query->keys[i].descends && !is_missing && own.bytes[0] != KEY_MISSING;
@@ -202,6 +309,11 @@ static void skip_to_cursor(struct range_reader *r, const struct query *query, co
     }
     open_level_or_group(r, at, end, true);
     struct reader_level *level = &r->levels[r->depth - 1];
+    if (is_missing && has_nulls_and_missing(level)) {
+      skip_to_cursor_among_nulls(r, query, after, i, &key);
+      return;
+    }
+    if (is_missing && count_ranks(level->nulls) > 0) value_key_first(&value, KEY_NULL);
     field_key_append(&key, &value);
     const uint64_t least = at, most = end;
     at = clamp(field_tree_prefix_begin(range->tree, field_key_slice(&key)), least, most);
@@ -403,6 +515,10 @@ static void fill_batch(struct range_reader *r) {
 
 __attribute__((hot)) const struct store_record *reader_next(struct range_reader *r) {
   if (r->batch_at == r->batch_n) {
+    if (r->at == r->end && r->tied.at < r->tied.end) {
+      open_level_or_group(r, r->tied.at, r->tied.end, false);
+      r->tied = (struct ranks){0};
+    }
     while (r->at == r->end) {
       if (r->depth == 0 || (skips_failures(r) && !drop_next_failures(r))) return NULL;
       advance_to_value(r, 0);

@@ -7,6 +7,9 @@
  * A descending sort cannot simply read the tree backwards: equal values must still come in id order,
  * documents without the field must still come last, and each field has its own direction.
  *
+ * With nulls=last, the entries with null tie with the missing ones, at the other end of the tree. If a field
+ * has both kinds, the reader merges them by their ids. If more than the id orders them, they are one group.
+ *
  * After reader_skip_failures(), it leaves out entries that their keys or an intersection rule out. */
 #ifndef CORACLE_QUERY_READER_H
 #define CORACLE_QUERY_READER_H
@@ -15,10 +18,16 @@
 
 enum { READER_BATCH_MAX = 64 };
 
+struct ranks {
+  uint64_t at, end;
+};
+
 /* The state for one sort key: the unread entries among those that are equal in all earlier sort keys. */
 struct reader_level {
   uint64_t at, end;
-  uint64_t missing_at, missing_end; /* entries that lack the field; a descending sort reads them last */
+  /* These are read last: the entries that lack the field, and with nulls=last those that have null. Both are
+   * empty if the order of the tree puts all entries in their places. */
+  struct ranks missing, nulls;
 };
 
 struct range_reader {
@@ -34,10 +43,12 @@ struct range_reader {
   const struct intersection *among; /* NULL, or all documents that may match */
 
   bool descends[INDEX_FIELDS_MAX]; /* by level */
+  bool puts_nulls_last;
   struct reader_level levels[INDEX_FIELDS_MAX];
   size_t levels_n, depth; /* how many levels the sort order needs, and how many are open now */
 
   uint64_t at, end;   /* the entries of the current group that are not in the batch yet */
+  struct ranks tied;  /* further entries of a group that is not in order; usually empty */
   bool decides_order; /* copy of range->decides_order; false after reader_open_unordered() */
   bool is_in_order;   /* the current group is already in the requested order */
   bool is_backwards;  /* a group that is not in order is read from its end */
@@ -68,7 +79,7 @@ void reader_skip_failures(struct range_reader *, const struct intersection *amon
  * also returns NULL when it has found nothing for a while. */
 const struct store_record *reader_next(struct range_reader *);
 static inline bool reader_is_at_end(const struct range_reader *r) {
-  return r->batch_at == r->batch_n && r->at == r->end && r->depth == 0;
+  return r->batch_at == r->batch_n && r->at == r->end && r->tied.at == r->tied.end && r->depth == 0;
 }
 /* Returns true if the next documents are just those of the places [at, end) in the tree of documents. The
  * caller may then read some of them itself, and move the reader past them. */

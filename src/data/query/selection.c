@@ -17,9 +17,11 @@ bool place_may_be_among_times(const struct query *query, const struct place *pla
 }
 
 bool selection_set_after(struct selection *s, struct slice after) {
-  const size_t mark_bytes = strlen(CURSOR_MARK);
+  const char *mark = s->query.puts_nulls_last ? NULLS_LAST_MARK : CURSOR_MARK;
+  const size_t mark_bytes = strlen(mark);
   s->has_marked_cursor =
-      s->query.keys_n > 0 && after.n > mark_bytes && memcmp(after.at, CURSOR_MARK, mark_bytes) == 0;
+      s->query.keys_n > 0 && after.n > mark_bytes && memcmp(after.at, mark, mark_bytes) == 0;
+  if (s->query.puts_nulls_last && after.n > 0 && !s->has_marked_cursor) return false;
   if (s->has_marked_cursor) after = (struct slice){after.at + mark_bytes, after.n - mark_bytes};
 
   bytes_append_slice(&s->after, after);

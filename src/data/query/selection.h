@@ -4,7 +4,10 @@
  *
  * Nodes of 0.11.0 sort all strings by their bytes, and a walk that mixed the two orders would repeat or miss
  * documents. So a cursor that may lie among times begins with CURSOR_MARK, which those nodes refuse. A scan
- * refuses such a cursor without the mark if the sorted field has times in several forms. */
+ * refuses such a cursor without the mark if the sorted field has times in several forms.
+ *
+ * The same holds for a walk that changed its place for null. So each cursor of nulls=last begins with
+ * NULLS_LAST_MARK instead, and no other order takes it. */
 #ifndef CORACLE_QUERY_SELECTION_H
 #define CORACLE_QUERY_SELECTION_H
 
@@ -15,6 +18,7 @@
 
 enum { SELECTION_SORTED_MAX = 100000 }; /* maximum offset + limit of a list that is sorted in memory */
 #define CURSOR_MARK "utc"
+#define NULLS_LAST_MARK "last"
 
 struct selection {
   struct query query;        /* filters, search words, sort keys and fields */
@@ -32,7 +36,7 @@ struct selection {
   struct bytes after_id;    /* the decoded id in the cursor of a sorted result; owned */
   struct place after_place; /* the parsed cursor, which points into the two buffers above */
   bool has_short_cursor;    /* `after_place` has only the id; the document has the sort values */
-  bool has_marked_cursor;   /* it had CURSOR_MARK, which `after` lacks */
+  bool has_marked_cursor;   /* it had its mark, which `after` lacks */
   struct ranking_statistics statistics; /* from the cursor of a ranked result */
 };
 
@@ -42,7 +46,7 @@ static inline bool selection_wraps_documents(const struct selection *s) {
 }
 
 /* Sets the cursor: an id, or for a sorted selection the sort values and the id, or a short cursor.
- * The order must be set before this call. Returns false if the cursor does not match the sort keys. */
+ * The order must be set before this call. Returns false if the cursor does not match the order. */
 bool selection_set_after(struct selection *, struct slice after);
 /* Returns true if the documents before this place may be others in the order of bytes. */
 bool place_may_be_among_times(const struct query *, const struct place *);

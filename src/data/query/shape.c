@@ -116,6 +116,7 @@ bool selection_describe(const struct selection *s, char *text, size_t size) {
     append_path(&d, key->derived.n > 0 ? &key->derived : &query->paths.paths[key->path], false);
   }
   if (query->is_caseless) begin_word(&d, "collation=caseless");
+  if (query->puts_nulls_last) begin_word(&d, "nulls=last");
   if (s->offset > 0) begin_word(&d, "offset");
   text[d.n] = '\0';
   if (d.is_cut) memcpy(text + d.n, "...", sizeof "...");

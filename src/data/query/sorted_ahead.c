@@ -124,6 +124,7 @@ static void make_digest(struct sorted_ahead *s, bool counts, size_t *budget) {
   describe_filters(&text, query->filter);
   describe_number(&text, counts);
   describe_number(&text, query->is_caseless);
+  describe_number(&text, query->puts_nulls_last);
   for (size_t i = 0; i < query->keys_n; i++) {
     describe_path(&text, &query->paths.paths[query->keys[i].path]);
     describe_number(&text, query->keys[i].descends);

@@ -134,7 +134,8 @@ static bool follow(struct derived *d, struct json_path whole, size_t rest_n, str
     if (part_gives_array(join))
       return refuse(whole, fault,
                     "leads into a join with many documents. Filter by them with $has, or join their count, "
-                    "sum, avg, min, max or first. If you mean a stored field, give the join another name.");
+                    "sum, avg, min, max, count_distinct or first. If you mean a stored field, give the join "
+                    "another name.");
     t->is_through_one |= t->field != NO_FIELD && d->fields[t->field].part->kind == PART_ONE;
     t->field = include_join(d, t->field, join);
     if (t->field == NO_FIELD) return refuse_too_many(fault);
@@ -387,7 +388,7 @@ static bool read_columns(struct derived *d, struct grouping *grouping, struct by
     whole.n += column->field.rest.n;
     struct target t;
     if (!follow_to_value(d, whole, column->field.rest.n, &t, fault)) return false;
-    if (t.is_through_one && column_types[column->kind].accumulator == KEEPS_SUM)
+    if (t.is_through_one && group_column_sums(column))
       return refuse(whole, fault,
                     "leads to a parent, so %s would count that once for each of its children. Ask the "
                     "parent's collection. If you do mean each child, compute a field with that path, and "
@@ -395,7 +396,7 @@ static bool read_columns(struct derived *d, struct grouping *grouping, struct by
                     column_types[column->kind].name, column_types[column->kind].name);
     add_use(d, USE_COLUMN, &t)->column = i;
     column->is_temporary = derived_field_is_number(&d->fields[t.field]);
-    if (!group_column_is_number(column)) d->as_text |= bit_at(t.field);
+    if (!group_column_sums(column)) d->as_text |= bit_at(t.field);
     d->field_of_grouped[column->field.path] = (uint8_t)t.field;
     d->for_result |= d->fields[t.field].needs;
   }

@@ -17,14 +17,18 @@ TUNABLE(COST_PROBE, 256, 16, 65536); /* looking up one id */
 TUNABLE(COST_COLLECTED, 48, 1, 256); /* noting the id of a match */
 TUNABLE(COST_LISTED, 400, 1, 1024);  /* planning the outer scan for one more id */
 
-/* The sum, avg, min or max of some children. All zero is that of none. */
+/* The total of some children. All zero is that of none. */
 union total {
   struct {
-    struct number sum; /* owned */
+    union {
+      struct number sum; /* owned */
+      struct distinct_count distinct;
+    };
     uint64_t numbers_n;
     /* These fail the read only if it uses this total, since a sweep finds others too. */
     bool is_too_large;
-    uint8_t unfit_path, unfit_kind;         /* among the paths of the part's query; an enum unfit_kind */
+    uint8_t unfit_path,
+        unfit_kind; /* among the paths of the part's query; an enum unfit_kind or group_text_fault */
     const struct store_record *unfit_child; /* the view's; NULL if no child has an unfit value */
   };
   struct slice extreme; /* in a document */
@@ -74,10 +78,11 @@ struct sweep {
   struct scan scan;
   struct row_taker taker;
   struct part *part;
-  bool is_narrowed;  /* the plan is final */
-  bool is_totalling; /* `total` lacks values of the latest match */
-  union total total; /* of the latest match alone */
-  bool has_match;    /* the run's `values` has more ids of the latest match */
+  bool is_narrowed;      /* the plan is final */
+  bool is_totalling;     /* `total` lacks values of the latest match */
+  union total total;     /* of the latest match alone */
+  union total *counting; /* for count_distinct: that of a parent, which lacks such values; or NULL */
+  bool has_match;        /* the run's `values` has more ids of the latest match */
 };
 
 struct part_run {
@@ -103,6 +108,7 @@ struct part_run {
   size_t long_totals_n;                            /* of them have a struct decimal, at most */
   struct json_values of_values;                    /* walks through several values of one child */
   bool has_of_values;
+  struct distinct_set counted;    /* the values of count_distinct, for the current probe or the sweep */
   struct if_progress of_progress; /* of the expression in `of`, while has_of_values is set */
   uint32_t written_total;         /* the `first` of a result whose text is in `total_text`, or 0 */
   struct slice total_text;
@@ -242,8 +248,9 @@ bool join_fetch_by_id(struct part *, struct slice id, struct document_span *, si
 /* Adds the values of a match. The evaluator has its fields, but lacks its text if columns have decided it. */
 bool total_add_match(struct part *, union total *, const struct evaluator *, const struct store_record *match,
                      size_t *budget);
-/* Adds a child of a sum or avg by the values of its query's paths. Each is a number or null. */
-void total_add_numbers(struct part *, union total *, const struct slice values[], size_t *budget);
+/* Adds a child by the values of its query's paths, which are all fit. The total is no min or max. */
+void total_add_values(struct part *, union total *, const struct slice values[], size_t *budget);
+/* Different values do not add up, so a count_distinct must have none yet. */
 void total_add(struct part *, union total *, const union total *other, size_t *budget);
 void total_close(const struct part *, union total *);
 /* Returns the JSON of the total that the latest probe has found. A number lasts until the next probe. The

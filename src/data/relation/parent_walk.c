@@ -165,6 +165,7 @@ static void open_parents(struct parent_walk *w, size_t *budget) {
   query->paths.paths[query->paths.n++] = w->key->part->derived_paths->paths[w->key->number];
   query->keys[query->keys_n++] = (struct query_key){.descends = of_root->query.keys[0].descends};
   query->is_caseless = of_root->query.is_caseless;
+  query->puts_nulls_last = of_root->query.puts_nulls_last;
 
   /* No id sorts before this one, so the parents with the cursor's own value come first. */
   struct scan_goal goal = {.first = w->wanted + 1,

@@ -23,13 +23,14 @@ enum option {
   OPTION_FIELDS,
   OPTION_JOIN,
   OPTION_SORT,
+  OPTION_NULLS,
   OPTION_LIMIT,
   OPTIONS
 };
-static const char *const option_names[OPTIONS] = {"one",    "many",   "first", "count", "sum",
-                                                  "avg",    "min",    "max",   "by",    "of",
-                                                  "filter", "fields", "join",  "sort",  "limit"};
-#define JOIN_KINDS "one, many, first, count, sum, avg, min or max"
+static const char *const option_names[OPTIONS] = {
+    "one", "many", "first",  "count",  "sum",  "avg",  "min",   "max",  "count_distinct",
+    "by",  "of",   "filter", "fields", "join", "sort", "nulls", "limit"};
+#define JOIN_KINDS "one, many, first, count, sum, avg, min, max or count_distinct"
 
 static bool add_filter(struct part *, struct slice filter, struct bytes *fault);
 static bool add_joins(struct part *, struct slice joins, struct bytes *fault);
@@ -127,7 +128,7 @@ static bool find_options(const struct part *part, struct slice object, struct sl
          part_refuse(part, fault, "has the unknown option %.*s. It takes %s.",
                      (int)smaller_of(name.n, SHOWN_BYTES_MAX), name.at,
                      part->is_has ? "one or many, by and filter"
-                                  : JOIN_KINDS ", and by, of, filter, fields, sort, limit and join");
+                                  : JOIN_KINDS ", and by, of, filter, fields, sort, nulls, limit and join");
 }
 
 static bool read_kind(struct part *part, const struct slice options[OPTIONS], struct bytes *fault) {
@@ -218,7 +219,7 @@ static bool read_child_condition(struct path_reader *reader, struct condition *c
 }
 
 static bool read_of_expression(struct part *part, struct slice value, struct bytes *fault) {
-  if (!part_gives_number(part))
+  if (!part_sums(part))
     return part_refuse(part, fault, "needs a stored field in of. Only sum and avg take an expression there.");
   struct child_reader reader = {{.read = read_child_operand, .read_condition = read_child_condition}, part};
   const size_t fault_n = fault->n;
@@ -252,7 +253,7 @@ static bool read_of(struct part *part, struct slice value, struct bytes *fault) 
 static bool takes_option(const struct part *part, enum option option) {
   if (option == OPTION_OF) return false; /* a total has read it already */
   if (part->is_has || part->kind >= PART_COUNT) return option == OPTION_FILTER;
-  if (option == OPTION_SORT) return part->kind != PART_ONE;
+  if (option == OPTION_SORT || option == OPTION_NULLS) return part->kind != PART_ONE;
   return option != OPTION_LIMIT || part_gives_array(part);
 }
 
@@ -280,12 +281,24 @@ static bool read_list(struct part *part, enum option option, struct slice value,
   return is_valid;
 }
 
+/* It follows `sort`. */
+static bool read_nulls(struct part *part, struct slice value, struct bytes *fault) {
+  struct query *query = &part->selection->query;
+  query->puts_nulls_last = json_type(value) == JSON_STRING && json_strings_equal(value, slice_of("\"last\""));
+  if (!query->puts_nulls_last)
+    return part_refuse(part, fault,
+                       "takes only \"last\" in nulls. Without it, null sorts before all values.");
+  return query->keys_n > 0 ||
+         part_refuse(part, fault, "has nulls, which is for an order. Add sort, or leave it out.");
+}
+
 static bool read_option(struct part *part, enum option option, struct slice value, struct bytes *fault) {
   if (!takes_option(part, option))
     return part_refuse(part, fault, "takes no %s with %s. Leave it out.", option_names[option],
                        option_names[part->kind]);
   if (option == OPTION_FILTER) return add_filter(part, value, fault);
   if (option == OPTION_JOIN) return add_joins(part, value, fault);
+  if (option == OPTION_NULLS) return read_nulls(part, value, fault);
   if (option == OPTION_LIMIT)
     return slice_to_u64(value, &part->limit) ||
            part_refuse(part, fault, "needs a whole number from 0 on in limit.");

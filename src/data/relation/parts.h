@@ -31,6 +31,7 @@ enum part_kind {
   PART_AVG,
   PART_MIN,
   PART_MAX,
+  PART_COUNT_DISTINCT,
   PART_KINDS
 };
 const char *part_kind_name(enum part_kind);
@@ -146,8 +147,12 @@ static inline bool part_is_total(const struct part *part) {
   return part->kind >= PART_SUM;
 }
 
+static inline bool part_sums(const struct part *part) {
+  return part->kind == PART_SUM || part->kind == PART_AVG;
+}
+
 static inline bool part_gives_number(const struct part *part) {
-  return part->kind == PART_COUNT || part->kind == PART_SUM || part->kind == PART_AVG;
+  return part->kind == PART_COUNT || part->kind == PART_COUNT_DISTINCT || part_sums(part);
 }
 
 /* Appends the names from the root down to the part, such as lists.cards.$has. */

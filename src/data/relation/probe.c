@@ -237,6 +237,8 @@ bool probe_step(struct part *part, struct slice id, struct document_span *result
     bytes_append_slice(&p->id, id);
     p->result = (struct document_span){.first = run->found.n};
     total_close(part, &p->total);
+    assert(run->sweep_stage != SWEEP_UNDER_WAY || run->counted.values_n == 0);
+    distinct_end_counts(&run->counted);
     run->lookups++;
     part->all->run->cost += COST_PROBE;
   }

@@ -90,6 +90,7 @@ void relations_begin(struct relations *all, const struct run_options *options) {
     run->related.seed = all->seed;
     run->arrays.seed = all->seed;
     run->documents.seed = all->seed;
+    run->counted.seed = all->seed;
   }
   all->run->parts[0].has_too_many_rows = options->streams;
   if (all->derived != NULL) all->run->deriver = deriver_new(all->derived);
@@ -113,6 +114,7 @@ static void end_part(struct part *part) {
   part_close_totals(part, run->swept_totals.at, run->swept_totals.n);
   ARRAY_CLOSE(run->swept_totals);
   json_values_close(&run->of_values);
+  distinct_close(&run->counted);
   bytes_close(&run->asked_id);
   bytes_close(&run->referred_id);
   json_values_close(&run->values);
@@ -143,7 +145,7 @@ size_t relations_run_bytes(const struct relations *all) {
     bytes += sizeof *run + remembered_bytes(run) + id_map_bytes(&run->related) +
              ARRAY_BYTES(run->swept_totals) + ARRAY_BYTES(run->links) + ARRAY_BYTES(run->rows) +
              source_memory_bytes(&run->probe.source) + record_map_bytes(&run->probe.seen) +
-             run->probe.best.capacity * sizeof(struct ranked);
+             run->probe.best.capacity * sizeof(struct ranked) + run->counted.bytes;
     bytes +=
         smaller_of(run->long_totals_n, run->swept_totals.n + run->kept_totals.n) * sizeof(struct decimal);
     if (run->finder != NULL) bytes += sizeof *run->finder;

@@ -23,6 +23,7 @@ struct run_options {
   struct store_view *view; /* not owned */
   unsigned disabled_plans; /* see scan_goal.disabled */
   uint64_t spare_bytes;    /* for ids that only save time */
+  uint64_t memory_bytes;   /* of the request; see groups_bytes_allowed() */
   bool streams;            /* rows are written without relations_add_row(), and may be any number */
   bool judges_writes;      /* relations_judge_write() will follow, so the run remembers all its lookups */
 };

@@ -20,6 +20,7 @@ const struct plan *sweep_prepare(struct part *part, size_t *budget) {
     s->has_match = false;
     s->is_totalling = false;
     s->total = (union total){0};
+    s->counting = NULL;
     scan_open_view(&s->scan, all->options.view, all->store, part_collection(part), &s->selection, &goal);
     budget_spend(budget, OPENING_UNITS + scan_take_opening_units(&s->scan));
   }
@@ -33,6 +34,7 @@ void sweep_close(struct part *part) {
   const struct store_view *borrowed = scan_close(&run->sweep->scan);
   (void)borrowed;
   total_close(part, &run->sweep->total);
+  distinct_end_counts(&run->counted);
   run->has_of_values = false;
   free(run->sweep);
   run->sweep = NULL;
@@ -49,11 +51,13 @@ static struct document_span *find_chain(struct part_run *run, struct slice id) {
 }
 
 /* Returns the rows in which each summed path has a short number, null, or no value. An `if` may test any
- * short scalar. */
-static uint64_t keep_plain_numbers(const struct part *part, struct json_columns columns, uint64_t rows) {
+ * short scalar, and count_distinct takes it too. */
+static uint64_t keep_plain_values(const struct part *part, struct json_columns columns, uint64_t rows) {
+  if (part->of.rest.n > 0) return 0;
+  if (!part_sums(part)) return group_text_keep_simple_rows(columns.by_path[part->of.path], rows);
   FOR_EACH_BIT (path, part->of_paths) rows = unfit_drop_rows(columns.by_path[path], columns, rows);
   FOR_EACH_BIT (path, part->of_tested_paths) rows &= column_plain_rows(columns.by_path[path]);
-  return part->of.rest.n == 0 ? rows : 0;
+  return rows;
 }
 
 static void add_row_to_total(struct part *part, union total *total, struct json_columns columns, size_t row,
@@ -63,17 +67,17 @@ static void add_row_to_total(struct part *part, union total *total, struct json_
     const struct slice value = column_value(columns.by_path[path], columns.bases, row);
     values[path] = value.n > 0 ? value : (struct slice){0};
   }
-  total_add_numbers(part, total, values, budget);
+  total_add_values(part, total, values, budget);
 }
 
-/* A $has, a count or a sum needs no document of a child with one plain id, and plain numbers. */
+/* A $has, a count or a sum needs no document of a child with one plain id, and plain values. */
 static uint64_t take_rows(struct row_taker *taker, struct json_columns columns, uint64_t rows,
                           size_t *budget) {
   struct part *part = CONTAINER_OF(taker, struct sweep, taker)->part;
   const struct condition *c = part->refers.condition;
   if (c == NULL || c->rest.n > 0 || !(part->is_has || part_gives_number(part))) return 0;
   const struct json_column *by = columns.by_path[c->path];
-  if (part_is_total(part)) rows = keep_plain_numbers(part, columns, rows);
+  if (part_is_total(part)) rows = keep_plain_values(part, columns, rows);
 
   uint64_t taken = 0;
   FOR_EACH_BIT (i, rows & by->rows[ROWS_COPIED]) {
@@ -103,7 +107,10 @@ static void add_related_id(struct part *part, struct slice id, size_t *budget) {
   if (!part_returns_documents(part)) {
     if (chain->first == (uint32_t)scan->given) return;
     chain->first = (uint32_t)scan->given;
-    if (part_is_total(part)) total_add(part, swept_total_of(run, chain), &run->sweep->total, budget);
+    if (part->kind == PART_COUNT_DISTINCT)
+      run->sweep->counting = swept_total_of(run, chain);
+    else if (part_is_total(part))
+      total_add(part, swept_total_of(run, chain), &run->sweep->total, budget);
   } else {
     if (chain->n > 0 && run->links.at[chain->first - 1].record == scan->record) return;
     *ARRAY_PUSH(run->links) = (struct child_link){scan->record, chain->first};
@@ -112,12 +119,13 @@ static void add_related_id(struct part *part, struct slice id, size_t *budget) {
   chain->n++;
 }
 
-/* A total first collects the match's values, which may take several calls. */
+/* A total first collects the match's values, which may take several calls. Different values do not add up, so
+ * count_distinct reads them later, for each parent. */
 static void begin_match(struct part *part, size_t *budget) {
   struct part_run *run = part->run;
   const struct scan *scan = &run->sweep->scan;
   const struct condition *by = part->refers.condition;
-  if (part_is_total(part)) {
+  if (part_is_total(part) && part->kind != PART_COUNT_DISTINCT) {
     if (!run->sweep->is_totalling) total_close(part, &run->sweep->total);
     run->sweep->is_totalling =
         !total_add_match(part, &run->sweep->total, &scan->evaluator, scan->report.record, budget);
@@ -170,11 +178,17 @@ bool sweep_step(struct part *part, size_t *budget) {
     run->sweep->is_narrowed = part_narrow(part, &run->sweep->scan, 0, budget) == NARROWING_NONE;
   }
   const bool is_optional = part->is_has ? part_can_probe(part, budget) : run->is_optional;
-  if (is_optional && !part_may_remember(part, &run->related)) {
+  if (is_optional &&
+      (!part_may_remember(part, &run->related) || run->counted.bytes > part->all->run->options.spare_bytes)) {
     give_up(part);
     return true;
   }
   for (struct sweep *s = run->sweep; *budget > 0;) {
+    if (s->counting != NULL) {
+      if (total_add_match(part, s->counting, &s->scan.evaluator, s->scan.report.record, budget))
+        s->counting = NULL;
+      continue;
+    }
     if (s->has_match) {
       const enum json_values_result next = json_values_next(&run->values, budget);
       if (next == JSON_VALUES_NEXT)

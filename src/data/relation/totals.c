@@ -1,11 +1,11 @@
-/* The sum, avg, min and max of a join's children. They take the same values as the totals of groups do: a
- * sum takes numbers, min and max take strings too, and an array gives its elements. */
+/* The totals of a join's children. They take the same values as the totals of groups do: a sum takes numbers,
+ * min and max take strings too, count_distinct takes any scalar, and an array gives its elements. */
 #include "relation/internal.h"
 
 enum { VALUE_UNITS = 8, DECIMAL_UNITS = 256 };
 
 void total_close(const struct part *part, union total *total) {
-  if (part->kind == PART_SUM || part->kind == PART_AVG) number_close(&total->sum);
+  if (part_sums(part)) number_close(&total->sum);
   *total = (union total){0};
 }
 
@@ -31,29 +31,53 @@ static void keep_extreme(const struct part *part, union total *total, struct sli
   if (difference < 0 || (difference == 0 && slice_compare(value, total->extreme) < 0)) total->extreme = value;
 }
 
-static void note_unfit(union total *total, const struct store_record *child, size_t path,
-                       enum unfit_kind kind) {
+static void note_unfit(union total *total, const struct store_record *child, size_t path, unsigned kind) {
   if (total->unfit_child != NULL) return;
   total->unfit_child = child;
   total->unfit_path = (uint8_t)path;
   total->unfit_kind = (uint8_t)kind;
 }
 
-/* Adds one value, and returns false if it is unfit. A min or max keeps pointing to it. */
-static bool add_value(struct part *part, union total *total, struct slice value, size_t *budget) {
-  const enum json_type type = json_type(value);
-  if (!part_gives_number(part)) {
-    if (type == JSON_NUMBER || type == JSON_STRING) keep_extreme(part, total, value, budget);
-    return true;
+static size_t counted_bytes_max(const struct part *part) {
+  return groups_bytes_allowed(part->all->run->options.memory_bytes);
+}
+
+static void count_value(struct part *part, union total *total, struct slice value,
+                        const struct store_record *child, size_t *budget) {
+  struct distinct_set *set = &part->run->counted;
+  budget_spend(budget, VALUE_UNITS);
+  if (set->bytes > counted_bytes_max(part)) {
+    total->is_too_large = true;
+    return;
   }
-  if (type != JSON_NUMBER) return type == JSON_NULL;
+  const enum group_text_fault fault = distinct_add(set, &total->distinct, value, budget);
+  if (fault != GROUP_TEXT_FINE) note_unfit(total, child, part->of.path, fault);
+}
+
+/* Adds one value of a child, which may be an element of an array. A min or max keeps pointing to it. */
+static void add_value(struct part *part, union total *total, struct slice value, bool is_element,
+                      const struct store_record *child, size_t *budget) {
+  const enum json_type type = json_type(value);
+  if (type == JSON_NULL) return;
+  if (part->kind == PART_COUNT_DISTINCT) {
+    count_value(part, total, value, child, budget);
+    return;
+  }
+  if (!part_sums(part)) {
+    if (type == JSON_NUMBER || type == JSON_STRING) keep_extreme(part, total, value, budget);
+    return;
+  }
+  if (type != JSON_NUMBER) {
+    note_unfit(total, child, part->of.path, is_element ? UNFIT_ELEMENT : unfit_kind_of(value));
+    return;
+  }
+
   struct number number;
   if (!number_read(&number, value)) total->is_too_large = true;
   add_to_sum(part, total, &number, budget);
   number_close(&number);
   total->numbers_n++;
   budget_spend(budget, VALUE_UNITS + value.n);
-  return true;
 }
 
 /* Returns false if the budget ran out. */
@@ -70,9 +94,9 @@ static bool add_expression(struct part *part, union total *total, struct operand
   return true;
 }
 
-void total_add_numbers(struct part *part, union total *total, const struct slice values[], size_t *budget) {
+void total_add_values(struct part *part, union total *total, const struct slice values[], size_t *budget) {
   if (part->of_expression == NULL) {
-    if (values[part->of.path].at != NULL) add_value(part, total, values[part->of.path], budget);
+    if (values[part->of.path].at != NULL) add_value(part, total, values[part->of.path], false, NULL, budget);
     return;
   }
   struct operand_values operands;
@@ -100,8 +124,7 @@ bool total_add_match(struct part *part, union total *total, const struct evaluat
     const bool is_in_array = (e->finder.in_arrays & bit_at(part->of.path)) != 0;
     if (value.at == NULL && !is_in_array) return true;
     if (!is_in_array && part->of.rest.n == 0 && value.at[0] != '[') {
-      if (!add_value(part, total, value, budget))
-        note_unfit(total, match, part->of.path, unfit_kind_of(value));
+      add_value(part, total, value, false, match, budget);
       return true;
     }
     json_values_begin_found(&run->of_values, &e->finder, &part->selection->query.paths, part->of.path,
@@ -110,14 +133,16 @@ bool total_add_match(struct part *part, union total *total, const struct evaluat
 
   enum json_values_result next;
   while ((next = json_values_next(&run->of_values, budget)) == JSON_VALUES_NEXT)
-    if (!add_value(part, total, run->of_values.value, budget))
-      note_unfit(total, match, part->of.path, UNFIT_ELEMENT);
+    add_value(part, total, run->of_values.value, true, match, budget);
   run->has_of_values = next == JSON_VALUES_MORE;
   return !run->has_of_values;
 }
 
 void total_add(struct part *part, union total *total, const union total *other, size_t *budget) {
-  if (part_gives_number(part)) {
+  if (part->kind == PART_COUNT_DISTINCT) {
+    assert(total->distinct.n == 0);
+    *total = *other;
+  } else if (part_sums(part)) {
     add_to_sum(part, total, &other->sum, budget);
     total->numbers_n += other->numbers_n;
     total->is_too_large |= other->is_too_large;
@@ -132,11 +157,29 @@ static const union total *total_of_result(const struct part_run *run, struct doc
   return result.first > 0 ? &run->kept_totals.at[result.first - 1] : &run->probe.total;
 }
 
+static void explain_distinct_count(const struct part *part, const union total *total, struct bytes *error) {
+  if (total->unfit_child == NULL) {
+    bytes_printf(
+        error,
+        " needs more than %zu MiB for its different values. Give it a filter, or declare an index on %.*s.",
+        counted_bytes_max(part) / 1024 / 1024, (int)part->by.n, part->by.data);
+    return;
+  }
+  const struct slice id = store_record_id(total->unfit_child);
+  bytes_printf(error, " counts %.*s, but the document \"%.*s\" of %.*s has ", (int)part->of_json.n,
+               part->of_json.data, (int)id.n, id.at, (int)part->collection.n, part->collection.data);
+  group_text_explain(total->unfit_kind, false, error);
+}
+
 void part_explain_total(const struct part *part, struct document_span result, struct bytes *error) {
   const union total *total = total_of_result(part->run, result);
   bytes_append_string(error, "The join \"");
   part_append_label(part, error);
   bytes_append_string(error, "\"");
+  if (part->kind == PART_COUNT_DISTINCT) {
+    explain_distinct_count(part, total, error);
+    return;
+  }
   if (total->unfit_child == NULL) {
     bytes_printf(error,
                  " has a number or a sum with more than %d digits before the decimal point. Leave such "
@@ -158,6 +201,7 @@ struct slice part_total_text(struct part *part, struct document_span result, siz
   const union total *total = total_of_result(run, result);
   if (!part_gives_number(part)) return total->extreme.at != NULL ? total->extreme : slice_of("null");
   if (total->is_too_large || total->unfit_child != NULL) return (struct slice){0};
+  if (part->kind == PART_COUNT_DISTINCT) return slice_of_u64(total->distinct.n, run->total_storage);
   if (part->kind == PART_AVG && total->numbers_n == 0) return slice_of("null");
   /* The children of one parent often follow each other, and a division is slow. */
   if (result.first > 0 && result.first == run->written_total) return run->total_text;

@@ -254,7 +254,7 @@ static bool column_fits(const struct path_check *p, const struct list_parameters
   const struct field_type *elements = field_type_of_element(p->schema, values, FIELD_TYPE_ANY_ELEMENT);
   const unsigned kinds = values->kinds | elements->kinds;
   if (kinds == 0) return false;
-  if (column_types[column->kind].accumulator == KEEPS_SUM && (kinds & KIND_NUMBER) == 0)
+  if (group_column_sums(column) && (kinds & KIND_NUMBER) == 0)
     return path_refuse(p, path, values->kinds, "Give %s a field with numbers.",
                        column_types[column->kind].name);
   if (number != 0) return true; /* The edges of buckets apply to the first column. */

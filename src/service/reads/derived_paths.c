@@ -15,8 +15,9 @@ static bool total_fits(const struct path_check *p, const struct path_use *use) {
   const struct field_type *values = path_follow(p, schema_document_type(p->schema), use->path, PATH_BY_NAME);
   const unsigned kinds =
       values->kinds | field_type_of_element(p->schema, values, FIELD_TYPE_ANY_ELEMENT)->kinds;
-  const bool is_sum = part_gives_number(use->owner);
+  const bool is_sum = part_sums(use->owner);
   if (kinds == 0) return false; /* path_follow() has refused the path. */
+  if (use->owner->kind == PART_COUNT_DISTINCT) return true;
   return (kinds & (is_sum ? KIND_NUMBER : KIND_NUMBER | KIND_STRING)) != 0 ||
          path_refuse(p, use->path, values->kinds, "Give %s a field with numbers%s.",
                      part_kind_name(use->owner->kind), is_sum ? "" : " or strings");

@@ -269,6 +269,10 @@ static const char *advice_for_name(const struct exchange *x, struct slice name) 
       {"group,sum,min,max,avg,buckets,groupBy,group_by,group-by,groups,by,distinct,facet,facets,facet_by,"
        "countBy,aggregate,apply",
        "For a count of each value, write group=FIELD. Totals are sum=FIELD, and likewise min, max and avg."},
+      {"count_distinct,countDistinct,distinct_count,count-distinct,cardinality,nunique",
+       "For the number of different values, write count_distinct=FIELD."},
+      {"nulls,nulls_last,nullsLast,nullslast",
+       "To sort null behind all values, write sort=FIELD&nulls=last."},
       {"average,mean,minimum,maximum",
        "Totals are written as sum=FIELD, min=FIELD, max=FIELD and avg=FIELD."},
       {"expand,embed,include,populate,lookup,join", "To add the documents that a field refers to, write "

@@ -297,6 +297,10 @@ const struct place *page_next_after(const struct page *p) {
 /* Begins a cursor with its mark, if it needs one (query/selection.h). */
 static void write_cursor_mark(const struct exchange *x, const struct page *p, struct bytes *out) {
   const struct scan_report *scan = &p->scan.report;
+  if (scan->selection->query.puts_nulls_last) {
+    bytes_append_string(out, NULLS_LAST_MARK);
+    return;
+  }
   if (may_have_older_nodes(x) && sort_forms_have_one_order(scan)) return;
   if (place_may_be_among_times(&scan->selection->query, page_next_after(p)))
     bytes_append_string(out, CURSOR_MARK);

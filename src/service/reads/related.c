@@ -25,6 +25,7 @@ void related_begin(const struct list_parameters *listing, const struct exchange 
                   &(struct run_options){.view = view,
                                         .disabled_plans = r != NULL ? r->disabled_plans : 0,
                                         .spare_bytes = job_bytes_max(x) / SPARE_PART,
+                                        .memory_bytes = job_bytes_max(x),
                                         .streams = r == NULL,
                                         .judges_writes = r != NULL && r->is_for_checks});
 }

@@ -25,8 +25,8 @@ struct document_options {
   enum export_format format;
   const char *tables, *backup; /* of an export to SQL */
   enum match_words match_words;
-  const char *sort, *collation, *fields, *expand, *join, *compute, *search, *match, *language;
-  const char *group, *buckets, *sum, *min, *max, *avg, *having, *since, *file;
+  const char *sort, *collation, *nulls, *fields, *expand, *join, *compute, *search, *match, *language;
+  const char *group, *buckets, *sum, *min, *max, *avg, *count_distinct, *having, *since, *file;
   const char *to, *on_delete;
   const char *encoding;         /* of a file, or of standard input */
   const char *folding, *arrays; /* of a unique index */
@@ -48,6 +48,8 @@ struct document_options {
                                             .help = (text)                                                   \
   }
 #define FIELDS_OPTION PARAMETER_OPTION(fields, "FIELD,...", "Print only these fields of each document.")
+#define NULLS_OPTION                                                                                         \
+  PARAMETER_OPTION(nulls, "last", "With --sort: put null behind all values, in both directions.")
 #define WHERE_OPTION(text)                                                                                   \
   {                                                                                                          \
     TEXTS_OPTION("where", "FILTER", FIELD(where)),                                                           \
@@ -75,8 +77,9 @@ struct document_options {
       join, "JSON",                                                                                          \
       "Add related documents to each document, as in " JOIN_EXAMPLE                                          \
       ". Filters and other options may then name owner.name. In place of one, write many for the "           \
-      "children, first for the first child, or count. sum, avg, min and max take the children's "            \
-      "field in of. A join also takes filter, fields, sort, limit and join."),                               \
+      "children, first for the first child, or count. sum, avg, min, max and count_distinct take the "       \
+      "children's "                                                                                          \
+      "field in of. A join also takes filter, fields, sort, nulls, limit and join."),                        \
       PARAMETER_OPTION(                                                                                      \
           compute, "JSON",                                                                                   \
           "Add computed fields to each document, as in " COMPUTE_EXAMPLE                                     \

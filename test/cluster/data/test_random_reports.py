@@ -35,7 +35,7 @@ ROUND = 100  # reports on one database
 PAGES_MAX = 4  # of one report
 COPIES = ("bare", "indexed")
 MISSING = "(missing)"
-TOTALS = ["sum", "avg", "min", "max"]
+TOTALS = ["sum", "avg", "min", "max", "count_distinct"]
 COMPARISONS = {"eq": "=", "lt": "<", "lte": "<=", "gt": ">", "gte": ">="}
 OPERATORS = {"plus": "({} + {})", "minus": "({} - {})", "times": "round({} * {}, 45)", "ifNull": "coalesce({}, {})"}
 STORED = {"place": "number", "n": "number", "price": "number", "s": "string", "name": "string"}
@@ -152,6 +152,7 @@ def stored_fields(alias: str, prefix: str = "", is_shared: bool = False) -> list
 
 def total_in_sql(kind: str, value: str) -> str:
     special = {"count": "count(*)", "sum": "coalesce(sum({0}), 0)", "avg": "average(sum({0}), count({0}))"}
+    special["count_distinct"] = "count(DISTINCT {0})"
     return special.get(kind, kind + "({0})").format(value)
 
 
@@ -190,15 +191,20 @@ def draw_filter(r: random.Random, fields: list[Field], depth: int) -> tuple[dict
     return draw_condition(r, fields)
 
 
-def order_in_sql(f: Field, descends: bool, is_caseless: bool = False) -> str:
-    value = f"lower({f.value})" if is_caseless and f.kind == "string" else f.value
+def order_in_sql(f: Field, descends: bool, options: dict) -> str:
+    """`options` is the read or the join."""
+    value = f"lower({f.value})" if "collation" in options and f.kind == "string" else f.value
+    if "nulls" in options:
+        return f"{value} {'DESC' if descends else 'ASC'} NULLS LAST"
     return f"({f.is_missing}) IS TRUE, {value} {'DESC NULLS LAST' if descends else 'NULLS FIRST'}"
 
 
-def draw_sort(r: random.Random, fields: list[Field], is_caseless: bool = False) -> tuple[str, str]:
+def draw_sort(r: random.Random, fields: list[Field], options: dict) -> str:
+    """Gives a read or a join an order, and returns that in SQL."""
     keys = [(f, r.random() < 0.5) for f in r.sample(fields, min(len(fields), r.choice([1, 1, 2])))]
-    order = ", ".join(order_in_sql(f, descends, is_caseless) for f, descends in keys)
-    return ",".join("-" * descends + f.path for f, descends in keys), order
+    options |= some(r, 0.4, nulls="last")
+    options["sort"] = ",".join("-" * descends + f.path for f, descends in keys)
+    return ", ".join(order_in_sql(f, descends, options) for f, descends in keys)
 
 
 @dataclass
@@ -226,22 +232,26 @@ def draw_joins(r: random.Random, names: list[str], report: Report, outer: str, p
         elif kind == "first":
             order = "t.serial"
             if r.random() < 0.8:
-                join["sort"], order = draw_sort(r, stored_fields("t"))
+                order = draw_sort(r, stored_fields("t"), join)
             report.source += f" LEFT JOIN (SELECT DISTINCT ON ({by}) * {rows} ORDER BY {by}, {order}, key) {alias}"
             report.source += f" ON {alias}.{by} = {outer}.key"
         else:
-            of = r.choice(["n", "price"] + ["name"] * (kind in ("min", "max")))
+            of = r.choice(["n", "price"] + ["name"] * (kind in ("min", "max", "count_distinct")))
             join |= {"of": of} if kind != "count" else {}
             totalled = of
             if kind in ("sum", "avg") and r.random() < 0.3:
-                join["of"], totalled = {"times": ["n", {"ifNull": ["price", 1]}]}, "n * coalesce(price, 1)"
+                own = stored_fields("t")
+                join["of"], totalled = draw_expression(r, own, 2, True)
+                if not isinstance(join["of"], dict):
+                    join["of"] = {"plus": [join["of"], 0]}
             total = total_in_sql(kind, totalled)
             report.source += f" LEFT JOIN (SELECT {by}, {total} AS total {rows} GROUP BY {by}) {alias}"
             report.source += f" ON {alias}.{by} = {outer}.key"
-            value = f"coalesce({alias}.total, 0)" if kind in ("count", "sum") else f"{alias}.total"
+            value = f"coalesce({alias}.total, 0)" if kind in ("count", "sum", "count_distinct") else f"{alias}.total"
             is_missing = f"{outer}.key IS NULL"
             value = f"CASE WHEN NOT {is_missing} THEN {value} END"
-            report.fields.append(Field(path, STORED[of], value, is_missing, is_shared))
+            result_kind = "number" if kind == "count_distinct" else STORED[of]
+            report.fields.append(Field(path, result_kind, value, is_missing, is_shared, " * " in totalled))
             continue
 
         report.fields += stored_fields(alias, f"{path}.", is_shared or kind == "one")
@@ -250,14 +260,25 @@ def draw_joins(r: random.Random, names: list[str], report: Report, outer: str, p
     return joins
 
 
-def draw_expression(r: random.Random, numbers: list[Field], depth: int, may_multiply: bool) -> tuple[Any, str]:
+def draw_expression(r: random.Random, fields: list[Field], depth: int, may_multiply: bool) -> tuple[Any, str]:
     if depth == 0 or r.random() < 0.15:
-        f, constant = r.choice([f for f in numbers if may_multiply or not f.is_product]), r.choice([0, 1, -2, *PRICES])
+        f = r.choice([f for f in fields if f.kind == "number" and (may_multiply or not f.is_product)])
+        constant = r.choice([0, 1, -2, *PRICES])
         return (f.path, f"round({f.value}, 45)") if r.random() < 0.75 else (constant, f"{literal(constant)}::numeric")
-    operator = r.choice(["plus", "minus", "ifNull"] + ["times"] * 2 * may_multiply)
+    operator = r.choice(["plus", "minus", "ifNull", "if", "round"] + ["times"] * 2 * may_multiply)
+    if operator == "round":
+        (operand, value), digits = draw_expression(r, fields, depth - 1, may_multiply), r.choice([-1, 0, 1, 2, 8, 44])
+        return {"round": [operand, digits]}, f"round({value}, {digits})"
+    if operator == "if":
+        filter, condition = draw_filter(r, fields, 1)
+        branches = [draw_expression(r, fields, depth - 1, may_multiply) for _ in range(2)]
+        if r.random() < 0.3:
+            branches[r.randrange(2)] = (None, "NULL::numeric")
+        (then, then_value), (otherwise, other_value) = branches
+        return {"if": [filter, then, otherwise]}, f"CASE WHEN {condition} THEN {then_value} ELSE {other_value} END"
     n = 2 if operator == "minus" else r.choice([2, 2, 3])
     may_multiply &= operator != "times"
-    operands, values = zip(*(draw_expression(r, numbers, depth - 1, may_multiply) for _ in range(n)))
+    operands, values = zip(*(draw_expression(r, fields, depth - 1, may_multiply) for _ in range(n)))
     value = values[0]
     for other in values[1:]:
         value = OPERATORS[operator].format(value, other)
@@ -271,38 +292,44 @@ def draw_groups(r: random.Random, report: Report, fields: list[Field]) -> None:
     keys = [Field(f.path, f.kind, f"g{i}", f"lacks_g{i}") for i, f in enumerate(grouped)]
     totals = [Field("count", "number", "size")]
     for kind in r.sample(TOTALS, r.choice([1, 1, 2, 4])):
-        f = r.choice([f for f in fields if kind in ("min", "max") or (f.kind == "number" and not f.is_shared)])
+        f = r.choice([f for f in fields if kind not in ("sum", "avg") or (f.kind == "number" and not f.is_shared)])
         report.read[kind] = f.path
         columns.append(f"{total_in_sql(kind, f.value)} AS the_{kind}")
-        totals.append(Field(f"{kind}.{f.path}", f.kind, f"the_{kind}"))
+        totals.append(Field(f"{kind}.{f.path}", "number" if kind == "count_distinct" else f.kind, f"the_{kind}"))
     positions = ", ".join(str(i + 1) for i in range(2 * len(grouped))) or "()"
     report.source = f"(SELECT {', '.join(columns)} FROM {report.source} GROUP BY {positions}) groups"
     report.shown = keys + totals
-    report.order = ", ".join([*(order_in_sql(f, False) for f in keys), "size"])
     if grouped:
         report.read["group"] = ",".join(f.path for f in grouped)
     if r.random() < 0.35:
         report.read["having"], condition = draw_filter(r, report.shown, 1)
         report.source += f" WHERE {condition}"
+    order = []
     if grouped and r.random() < 0.5:
         sorted_totals = [Field(f.path, f.kind, f.value, f"{f.value} IS NULL") for f in totals]  # null comes last
-        report.read["sort"], order = draw_sort(r, keys + sorted_totals)
-        report.order = f"{order}, {report.order}"
+        order.append(draw_sort(r, keys + sorted_totals, report.read))
+
+    # The fields decide ties. With nulls=last, the plain order then decides between null and a missing value.
+    order += [order_in_sql(f, False, report.read) for f in keys]
+    if "nulls" in report.read:
+        sorted_paths = [path.lstrip("-") for path in report.read["sort"].split(",")]
+        order += [f.is_missing for path in sorted_paths + [f.path for f in keys] for f in keys if f.path == path]
+    report.order = ", ".join([*order, "size"])
 
 
 def draw_report(r: random.Random, names: list[str]) -> Report:
     name = r.choice(names + names[-1:] * 4)
     report = Report({"path": name, "limit": r.choice([1, 3, 10, 10, 40, 1000])}, f"{name} root")
     read = report.read
-    if r.random() < 0.9:
+    is_plain = r.random() < 0.2  # an index can give the order or the groups of stored fields
+    if not is_plain and r.random() < 0.9:
         read["join"] = draw_joins(r, names, report, "root", "", False)
-    for label in ["u", "v", "w"][:r.choice([0, 0, 1, 3]) or "join" not in read]:
-        numbers = [f for f in stored_fields("root") + report.fields if f.kind == "number"]
-        expression, value = draw_expression(r, numbers, 2, True)
+    for label in ["u", "v", "w"][:0 if is_plain else r.choice([0, 0, 1, 3]) or "join" not in read]:
+        expression, value = draw_expression(r, stored_fields("root") + report.fields, 2, True)
         read.setdefault("compute", {})[label] = expression
         report.fields.append(Field(label, "number", value, is_product=" * " in value))
 
-    fields = report.fields + r.sample(stored_fields("root")[1:], 1) + stored_fields("root")[:1]
+    fields = report.fields + r.sample(stored_fields("root")[1:], 4 if is_plain else 1) + stored_fields("root")[:1]
     if r.random() < 0.6:
         read["filter"], condition = draw_filter(r, fields if r.random() < 0.8 else stored_fields("root"), 2)
         report.source += f" WHERE {condition}"
@@ -313,9 +340,10 @@ def draw_report(r: random.Random, names: list[str]) -> Report:
         read |= some(r, 0.4, count=False)
         if r.random() < 0.8:
             read |= some(r, 0.2, collation="caseless")
-            read["sort"], order = draw_sort(r, fields, "collation" in read)
-            report.order = f"{order}, root.key"
+            report.order = f"{draw_sort(r, fields, read)}, root.key"
     read |= some(r, 0.2, offset=r.randrange(30))
+    if is_plain and "nulls" in read and not has_groups(read):
+        read["limit"] = r.choice([40, 100, 300])  # so that the pages reach the nulls
     return report
 
 
@@ -421,7 +449,8 @@ def compare_round(node: Node, sql: Sql, number: int, seen: Counter) -> None:
                     raise
             plan = post_read(connection, read | {"explain": True})["plan"]
             seen.update({f"by {part['method']}" for part in plan.get("parts") or []})
-            seen.update(["reports", *(name for name in ("compute", "group", "having", "collation") if name in read)])
+            features = ("compute", "group", "having", "collation", "nulls", "count_distinct", "if", "round")
+            seen.update(["reports", *(name for name in features if f'"{name}":' in to_json(read))])
             seen.update({"exported": is_exported, "not empty": bool(rows)})
 
     for name in names:

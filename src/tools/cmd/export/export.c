@@ -232,6 +232,7 @@ static enum outcome export_documents(struct client *client, const struct documen
   bytes_printf(&path, "/v1/collections/%s", options->arguments.at[0]);
   if (options->limit != 0) bytes_printf(&path, "?limit=%" PRIu64, options->limit);
   add_parameter(&path, slice_of("sort"), options->sort);
+  add_parameter(&path, slice_of("nulls"), options->nulls);
   add_selection(&path, options);
   enum outcome outcome;
   if (has_file(options))
@@ -275,6 +276,7 @@ static bool check_export(const void *values, struct bytes *why) {
                                               ".xlsx", ".gz",  ".zip", ".parquet"};
   const struct document_options *options = values;
   if (options->overwrite && options->file == NULL) return reject_argument("--overwrite", "needs --file", why);
+  if (options->nulls != NULL && options->sort == NULL) return reject_argument("--nulls", "needs --sort", why);
   if (wants_sql(options)) return check_sql_export(options, why);
   if (options->format == FORMAT_AUTO && has_ending(options->file, ".sql"))
     return reject_argument(options->file,
@@ -350,6 +352,7 @@ int export_command(int argc, char **argv) {
       PARAMETER_OPTION(
           sort, "FIELD,...",
           "Order the rows of a CSV file by these fields. A minus sign before a field reverses its order."),
+      NULLS_OPTION,
       LIMIT_OPTION("Export at most this many documents."),
       COMMON_OPTIONS,
   };

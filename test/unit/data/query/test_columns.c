@@ -184,10 +184,12 @@ static void draw_read(struct world *w, struct selection *s, struct scan_goal *go
   } else if (kind == 1) {
     assert_true(query_set_order(&s->query, slice_of(PICK(w, orders)), text));
     s->query.is_caseless = below(w, 5) == 0;
+    s->query.puts_nulls_last = below(w, 3) == 0;
   }
   query_finish(&s->query, seed);
   if (kind == 0 || below(w, 2) == 0) return;
   struct bytes cursor = {0};
+  if (s->query.puts_nulls_last) bytes_append_string(&cursor, NULLS_LAST_MARK);
   for (size_t i = 0; i < s->query.keys_n; i++) {
     bytes_append_string(&cursor, i == 0 ? "[" : ",");
     append_value(w, &cursor);

@@ -77,6 +77,12 @@ static const struct {
     {"'group':'t:1'", 0},
     {"'group':'a:1','max':'a'", AT_ENDS},
     {"'group':'a:1','max':'u'", ONLY_WITH_LIMIT},
+    {"'count_distinct':'k'", IN_KEYS},
+    {"'count_distinct':'a'", IN_KEYS},
+    {"'group':'a','count_distinct':'b'", IN_KEYS},
+    {"'group':'a:1','count_distinct':'a,b'", IN_KEYS},
+    {"'group':'k','count_distinct':'n','max':'n'", WITH_SPELLINGS},
+    {"'group':'a:1','count_distinct':'t'", ONLY_WITH_LIMIT},
     {"'min':'id','max':'id'", BY_INDEX},
     {"'max':'a.*'", 0},
 };
@@ -328,6 +334,7 @@ static void compare_read(struct world *w, size_t kind, bool has_limit) {
   if (has_filter) bytes_printf(&fields, ",'where':[%s]", PICK(w, filters));
   if (below(w, 4) > 0) bytes_printf(&fields, ",'sort':'%s'", PICK(w, orders));
   if (below(w, 5) == 0) bytes_append_string(&fields, ",'collation':'caseless'");
+  if (below(w, 4) == 0) bytes_append_string(&fields, ",'nulls':'last'");
   const bool has_having = below(w, 3) == 0;
   if (has_having) append_having(w, kind, &fields);
   if (has_limit) bytes_printf(&fields, ",'limit':%zu", 1 + below(w, below(w, 2) ? 5 : 60));

@@ -541,6 +541,7 @@ static void compare_pages(struct world *w, struct bytes *target) {
     if (one_in(w, 4) && strchr(strstr(text_of(target), "&sort="), ',') == NULL)
       bytes_append_string(target, ",-id");
     if (one_in(w, 4)) bytes_append_string(target, "&collation=caseless");
+    if (one_in(w, 2)) bytes_append_string(target, "&nulls=last");
   }
   compare_linked_pages(w, target, PAGES_MAX);
 }
@@ -652,6 +653,7 @@ static bool compare_aimed_list(struct world *w, enum way way) {
     bytes_printf(&target, "&sort=%s", PICK(w, orders));
   if (way == BY_CASELESS_TREE || (way == BY_INDEX_RANKS && one_in(w, 2)))
     bytes_append_string(&target, "&collation=caseless");
+  if (way != BY_WILDCARD && way != BY_ANY && one_in(w, 3)) bytes_append_string(&target, "&nulls=last");
   const bool has_other_filter = one_in(w, 3);
   if (has_other_filter) add_filter(w, &target, "a");
   ask(&w->readers[INDEXED], "GET", text_of(&target), NULL, NULL);

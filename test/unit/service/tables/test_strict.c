@@ -26,7 +26,7 @@ static void open_items(struct client *c) {
 
 /* A parameter or a read's field that takes text must be in one of these two lists. */
 static const char pathless[] =
-    "expires_in,after,limit,offset,count,with,q,match,words,buckets,having,collation,explain,"
+    "expires_in,after,limit,offset,count,with,q,match,words,buckets,having,collation,nulls,explain,"
     "documents,guard,etag,_order,since,collection,overlay,schema,to,collections,declare,deleted,lock,";
 static const struct probe {
   const char *name, *in_url, *in_read; /* each names the unknown field "nn" */
@@ -48,6 +48,7 @@ static const struct probe {
     {"min", "min=nn", "\"nn\""},
     {"max", "max=nn", "\"nn\""},
     {"avg", "avg=nn", "\"nn\""},
+    {"count_distinct", "count_distinct=nn", "\"nn\""},
 };
 enum { PROBES_N = sizeof probes / sizeof *probes };
 
