@@ -176,7 +176,11 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             *simulations(1000, "--workload", "upserts"),
         ],
         "filters": [pytest("cluster/data/test_random_filters.py", FILTERS=size("QUERIES", scaled(20_000)))],
-        "joins": [pytest("cluster/data/test_random_joins.py", JOINS=f"{size('QUERIES', scaled(10_000))} postgres")],
+        "joins": [
+            pytest("cluster/data/test_random_joins.py", JOINS=f"{size('QUERIES', scaled(10_000))} postgres"),
+            pytest("cluster/data/test_random_related_changes.py",
+                   RELATED_CHANGES=f"{size('CHANGES', scaled(2_400))} postgres"),
+        ],
         "reports": [
             pytest("cluster/data/test_random_reports.py", REPORTS=size("QUERIES", scaled(10_000))),
             pytest("cluster/data/test_random_computes.py", REPORTS=size("QUERIES", scaled(2_000))),

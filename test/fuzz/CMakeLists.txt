@@ -58,6 +58,7 @@ coracle_fuzz(NAME fuzz_import MODULES endpoints LIBRARIES fake_replica INPUTS 10
 coracle_fuzz(NAME fuzz_import_key MODULES endpoints LIBRARIES fake_replica INPUTS 2000)
 coracle_fuzz(NAME fuzz_import_csv MODULES endpoints LIBRARIES fake_replica INPUTS 1000)
 coracle_fuzz(NAME fuzz_transaction MODULES endpoints LIBRARIES fake_replica INPUTS 10000)
+coracle_fuzz(NAME fuzz_related_change MODULES endpoints LIBRARIES fake_replica INPUTS 1000)
 coracle_fuzz(NAME fuzz_relations MODULES endpoints LIBRARIES fake_replica INPUTS 1000)
 coracle_fuzz(NAME fuzz_reads MODULES endpoints LIBRARIES fake_replica INPUTS 5000)
 coracle_fuzz(NAME fuzz_guesses MODULES endpoints LIBRARIES fake_replica INPUTS 10000)

@@ -13,6 +13,7 @@ struct id_test {
   /* Tests one JSON value. After EVALUATION_MORE, the next call may have the same value or another. */
   enum evaluation (*evaluate)(struct id_test *, struct slice value, size_t *budget);
   bool is_quick;               /* `evaluate` reads no document now, so a scan of columns may call it */
+  bool has_filter;             /* the client has given its $has a filter, which may be empty */
   struct condition *condition; /* the query owns it */
 };
 

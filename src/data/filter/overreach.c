@@ -34,17 +34,17 @@ static enum blank_kind blank_kind_of(const struct operand *o) {
 }
 
 /* Quotes show that a blank string is meant. That is not enough where such a string matches nearly all. */
-static bool operand_is_blank(const struct condition *c, const struct operand *o) {
+static bool operand_is_blank(const struct condition *c, const struct operand *o, bool is_inverted) {
   unsigned refused = c->row->refused;
-  if (c->is_negated != operator_has(c->row, OP_NEGATES)) refused = c->row->refused_under_not;
+  if ((c->is_negated != is_inverted) != operator_has(c->row, OP_NEGATES)) refused = c->row->refused_under_not;
   if (!o->is_quoted) refused = BLANK_ALL;
   /* Folding a long list of ids would take time. */
   return refused != BLANK_NONE && (refused & blank_kind_of(o)) != 0;
 }
 
-static bool has_blank_operand(const struct condition *c, struct bytes *message) {
+static bool has_blank_operand(const struct condition *c, bool is_inverted, struct bytes *message) {
   for (size_t i = 0; i < c->operands_n; i++) {
-    if (!operand_is_blank(c, &c->operands[i])) continue;
+    if (!operand_is_blank(c, &c->operands[i], is_inverted)) continue;
     bytes_append_string(message, "the filter on ");
     condition_append_field(c, message);
     bytes_printf(message,
@@ -86,13 +86,14 @@ static bool takes_list_for_value(const struct condition *c, struct bytes *messag
   return true;
 }
 
-/* An element's field named id may be anything, unlike a document's id. */
-static bool has_mistaken_value(const struct filter *filter, bool is_in_any, struct bytes *message) {
+/* An element's field named id may be anything, unlike a document's id. A negated $has inverts its filter. */
+static bool has_mistaken_value(const struct filter *filter, bool is_in_any, bool is_inverted,
+                               struct bytes *message) {
   for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
-    if (has_blank_operand(c, message) || takes_list_for_value(c, message)) return true;
+    if (has_blank_operand(c, is_inverted, message) || takes_list_for_value(c, message)) return true;
     if (!is_in_any && excludes_no_id(c, message)) return true;
     for (const struct filter *inner = c->filters; inner != NULL; inner = inner->next)
-      if (has_mistaken_value(inner, is_in_any || c->op == OPERATOR_ANY, message)) return true;
+      if (has_mistaken_value(inner, is_in_any || c->op == OPERATOR_ANY, is_inverted, message)) return true;
   }
   return false;
 }
@@ -111,7 +112,7 @@ static bool has_empty_contains(const struct filter *filter, struct bytes *messag
 
 bool query_has_mistaken_value(const struct query *q, struct bytes *message) {
   return q->filter != NULL &&
-         (has_mistaken_value(q->filter, false, message) || has_empty_contains(q->filter, message));
+         (has_mistaken_value(q->filter, false, false, message) || has_empty_contains(q->filter, message));
 }
 
 static bool has_blank_word(const struct query *q) {
@@ -212,11 +213,26 @@ static bool filter_overreaches(const struct filter *filter, struct bytes *messag
   return false;
 }
 
+bool related_query_overreaches(const struct query *q, const struct condition *link, bool is_negated,
+                               struct bytes *message) {
+  enum truth truth = ALWAYS;
+  for (const struct condition *c = q->filter->conditions; c != NULL; c = c->next)
+    if (c != link && truth_of_condition(c) < truth) truth = truth_of_condition(c);
+  if (q->has_empty_not || truth == (is_negated ? NEVER : ALWAYS)) {
+    bytes_append_string(message,
+                        "the filter of a $has is empty, or has an empty list, so the change might select "
+                        "more documents than you mean. Give it a value, or leave that filter out.");
+    return true;
+  }
+  return has_mistaken_value(q->filter, false, is_negated, message) || filter_overreaches(q->filter, message);
+}
+
 bool query_overreaches(const struct query *q, struct bytes *message) {
   if (q->filter != NULL) {
     if (q->has_empty_not || (q->words_n == 0 && truth_of_filter(q->filter) == ALWAYS))
       return explain_empty_part(message);
-    if (has_mistaken_value(q->filter, false, message) || filter_overreaches(q->filter, message)) return true;
+    if (has_mistaken_value(q->filter, false, false, message) || filter_overreaches(q->filter, message))
+      return true;
   }
   if (!has_blank_word(q)) return false;
   bytes_append_string(message,

@@ -3,7 +3,8 @@
  * A version *concerns* a part if it may pass the part's filter, and relates to an id that the part has looked
  * up. A $has that has collected its ids has looked up all. If no write concerns a part, all its answers stay
  * true. So the filters of outer parts may use these answers, and assume that any other $has holds.
- * For a count, a total or a $has, a write that keeps the tested fields is harmless.
+ * For a count, a total or a $has, a write that keeps the tested fields is harmless. For a $has, so is a
+ * further child of an id that has one already.
  *
  * Derived fields are found for documents that no part remembers, and a write's two versions do not show them.
  * So any write to the collection of a join or a $has may change the result of such a read. The root's filter
@@ -29,19 +30,25 @@ static bool has_looked_up(const struct part *part, struct slice id, size_t *budg
   return id.n > 0 && (has_collected(part) || id_map_find(&part->run->answers, id) != NULL);
 }
 
+/* Takes a $has that has looked the id up. */
+static bool has_found(const struct part *part, struct slice id) {
+  if (has_collected(part)) return id_map_find(&part->run->related, id) != NULL;
+  return id_map_find(&part->run->answers, id)->n > 0;
+}
+
 static enum evaluation refers_to_known_id(struct id_test *test, struct slice value, size_t *budget) {
   struct part *part = CONTAINER_OF(test, struct part, refers);
-  return evaluation_from(has_looked_up(part, id_named_by(value, &part->run->referred_id), budget));
+  const struct slice id = id_named_by(value, &part->run->referred_id);
+  const struct write_judge *j = part->all->run->judge;
+  const bool adds_child = part->is_has && j->is_at_new && !j->old_concerns;
+  return evaluation_from(has_looked_up(part, id, budget) && !(adds_child && has_found(part, id)));
 }
 
 static enum evaluation has_may_hold(struct id_test *test, struct slice value, size_t *budget) {
   struct part *part = CONTAINER_OF(test, struct part, has);
   const struct slice id = id_named_by(value, &part->run->asked_id);
-  budget_spend(budget, ID_UNITS + id.n);
-  if (id.n == 0) return EVALUATION_FAILS;
-  if (has_collected(part)) return evaluation_from(id_map_find(&part->run->related, id) != NULL);
-  const struct document_span *known = id_map_find(&part->run->answers, id);
-  return evaluation_from(known != NULL ? known->n > 0 : !test->condition->is_negated);
+  if (has_looked_up(part, id, budget)) return evaluation_from(has_found(part, id));
+  return evaluation_from(id.n > 0 && !test->condition->is_negated);
 }
 
 static enum evaluation any_has_may_hold(struct id_test *test, struct slice value, size_t *budget) {

@@ -8,6 +8,7 @@
 #include "reads/explain.h"
 #include "reads/overlay.h"
 #include "reads/page.h"
+#include "reads/related_change.h"
 #include "reads/shapes.h"
 #include "json/compact.h"
 
@@ -22,12 +23,13 @@ struct document_result {
 struct read_result {
   const struct named_read *read; /* not owned */
   enum { RESULT_DOCUMENT, RESULT_PAGE, RESULT_GROUPS } kind;
-  bool keeps_run;             /* see reading.is_for_checks */
-  bool has_begun;             /* the beginning of the result is written */
-  uint64_t schema_revision;   /* if the etag covers the schema; 0 without one */
-  size_t text_from;           /* the offset in the reading's text at which the result begins */
-  struct change_check *guard; /* of a guarded page's rows; owned, or NULL */
-  size_t guarded_n;           /* the rows that have passed it */
+  bool keeps_run;                     /* see reading.is_for_checks */
+  bool has_begun;                     /* the beginning of the result is written */
+  uint64_t schema_revision;           /* if the etag covers the schema; 0 without one */
+  size_t text_from;                   /* the offset in the reading's text at which the result begins */
+  struct change_check *guard;         /* of a guarded page's rows; owned, or NULL */
+  size_t guarded_n;                   /* the rows that have passed it */
+  struct related_check related_guard; /* of the documents that its $has reads */
   enum check_verdict guard_verdict;
   bool is_written;                 /* all is written, except a content etag and the closing brace */
   size_t documents_to;             /* the offset at which a list's documents end */
@@ -169,6 +171,14 @@ static bool guard_rows(struct read_result *result, struct reading *r, const stru
     change_check_add_patch(result->guard, x, result->read->guarded_patch);
   }
 
+  /* This may scan the related collections, so only the first page of a list pays for it. */
+  if (result->read->listing->selection.after.n == 0) {
+    result->guard_verdict =
+        related_check_step(&result->related_guard, result->read->listing, x, r->view, budget, &r->error);
+    if (result->guard_verdict == CHECK_REFUSES) r->has_failed = true;
+    if (result->guard_verdict != CHECK_PASSES) return false;
+  }
+
   for (; result->guarded_n < page->rows_n; result->guarded_n++) {
     result->guard_verdict = change_check_match(result->guard, replica_store(x->replica),
                                                page->rows[result->guarded_n].document, budget, &r->error);
@@ -277,6 +287,8 @@ struct read_result *read_result_new(const struct named_read *read, struct readin
     else
       page_open(&result->page, r, x, read->collection, read->listing);
     scan = &result->page.scan;
+    if (read->is_guarded && !related_change_fits(read->listing, x, read->guarded_patch.n == 0, &r->error))
+      r->has_failed = true;
   } else {
     result->kind = RESULT_GROUPS;
     group_page_open(&result->groups, r, x, read->collection, read->listing);
@@ -333,7 +345,8 @@ bool read_result_failed_grouping(const struct read_result *result) {
 
 size_t read_result_memory_bytes(const struct read_result *result) {
   if (result->kind == RESULT_PAGE)
-    return sizeof *result + page_memory_bytes(&result->page) + change_check_memory_bytes(result->guard);
+    return sizeof *result + page_memory_bytes(&result->page) + change_check_memory_bytes(result->guard) +
+           related_check_memory_bytes(&result->related_guard);
   if (result->kind == RESULT_GROUPS) return sizeof *result + group_page_memory_bytes(&result->groups);
   return sizeof *result + relations_run_bytes(related_parts(result->read->listing));
 }
@@ -345,6 +358,7 @@ size_t read_result_growth_bytes(const struct read_result *result) {
 void read_result_free(struct read_result *result) {
   if (result == NULL) return;
   if (result->kind == RESULT_DOCUMENT) expander_close(&result->document.expander);
+  related_check_close(&result->related_guard);
   if (result->kind == RESULT_PAGE) page_close(&result->page);
   if (result->kind == RESULT_GROUPS) group_page_close(&result->groups);
   if (!result->keeps_run) relations_end(related_parts(result->read->listing));

@@ -44,19 +44,26 @@ static bool make_smaller(struct bulk_delete *d, const struct error *error) {
   return true;
 }
 
+static enum integrity_verdict confirm(struct bulk_delete *d, struct exchange *x) {
+  return d->confirms == NULL || d->confirms(d, x) ? INTEGRITY_HOLDS : INTEGRITY_MORE;
+}
+
 static enum integrity_verdict propose(struct bulk_delete *d, struct bulk_writer *w, struct exchange *x,
                                       struct error *error) {
   enum { ORIGIN_AND_KEY_BYTES_MAX = 160 };
   struct integrity *k = &d->integrity;
   struct command entry = {
       .type = COMMAND_TRANSACTION, .operations = k->operations, .operations_n = k->operations_n};
-  enum integrity_verdict verdict = INTEGRITY_HOLDS;
+  enum integrity_verdict verdict;
 
   /* With atomic=false, the entry may have only children, and no match yet. */
   if (w->add_progress != NULL) w->add_progress(w, x, 0, k->has_writes ? d->matches.n : 0, &entry);
   if (entry.progress.n > 0 && command_size(&entry) + ORIGIN_AND_KEY_BYTES_MAX > CORACLE_RAFT_ENTRY_BYTES_MAX)
     verdict = cascade_refuse_too_large(CORACLE_RAFT_ENTRY_BYTES_MAX, "bytes", error);
-  else if (!write_is_accepted(x, error) || !job_try_propose(x, x->call->job, &entry, 0, error))
+  else
+    verdict = confirm(d, x);
+  if (verdict == INTEGRITY_HOLDS &&
+      (!write_is_accepted(x, error) || !job_try_propose(x, x->call->job, &entry, 0, error)))
     verdict = INTEGRITY_GIVES_UP;
   integrity_free_operations(k);
   return verdict;
@@ -87,12 +94,16 @@ enum integrity_verdict bulk_delete_step(struct bulk_delete *d, struct bulk_write
   struct integrity *k = &d->integrity;
   enum integrity_verdict verdict = integrity_step(k, x, d->matches.at, d->matches.n, budget, error);
   if (verdict == INTEGRITY_HOLDS && d->spares_own_collection) verdict = check_own_collection(d, error);
-  if (verdict == INTEGRITY_HOLDS && !d->is_dry_run) verdict = propose(d, w, x, error);
-  if (verdict == INTEGRITY_HOLDS || verdict == INTEGRITY_MORE) return verdict;
+  if (verdict == INTEGRITY_MORE) return verdict;
+  if (verdict == INTEGRITY_HOLDS) verdict = d->is_dry_run ? confirm(d, x) : propose(d, w, x, error);
+  if (verdict == INTEGRITY_HOLDS) return verdict;
 
   const bool is_refused = verdict == INTEGRITY_REFUSES;
-  if (is_refused &&
-      (error->problem == PROBLEM_PRECONDITION_FAILED || error->problem == PROBLEM_DOCUMENT_NOT_FOUND)) {
+  if (verdict == INTEGRITY_MORE) {
+    /* The caller has not confirmed the matches, so the filter must look at them again. */
+    integrity_end_attempt(k, x->replica);
+  } else if (is_refused && (error->problem == PROBLEM_PRECONDITION_FAILED ||
+                            error->problem == PROBLEM_DOCUMENT_NOT_FOUND)) {
     /* A match has changed, so the filter must look at it again. */
     if (d->is_dry_run)
       integrity_end_attempt(k, x->replica);

@@ -19,11 +19,13 @@ struct action_counts {
   ARRAY_OF(struct action_count) all;
 };
 
-/* The caller sets the first three fields, and zeroes the others. */
+/* The caller sets the first four fields, and zeroes the others. */
 struct bulk_delete {
   bool allows_parts; /* atomic=false */
   bool is_dry_run;
   bool spares_own_collection; /* a cascade that would delete more of the matches' collection refuses */
+  /* If set, it is asked in the step of each proposal, also in a dry run. False gives the entry up. */
+  bool (*confirms)(struct bulk_delete *, struct exchange *);
 
   struct integrity integrity;
   /* the first writes of the batch, while their entry is under way; else empty */

@@ -8,7 +8,8 @@
  *   change_progress.c  stores how far a change with an idempotency key has come, and continues from there
  *   change_replay.c    finds the documents of its earlier attempts in the log
  *   change_response.c  what the change has done so far, and the response
- *   change_scan.c      scans views for matches, and makes candidates of them */
+ *   change_scan.c      scans views for matches, and makes candidates of them
+ *   change_related.c   keeps a $has true until its batch is in the log */
 #ifndef CORACLE_WRITES_CHANGE_H
 #define CORACLE_WRITES_CHANGE_H
 
@@ -93,8 +94,10 @@ struct change_job {
   struct place after_place;       /* the same, parsed */
   struct store_view *paused_view; /* on which the next scan continues; owned, or NULL */
 
+  struct change_related *related; /* see change_related.c; owned; NULL without $has */
+
   struct bulk_writer writer; /* has the *candidates*: documents that have matched, and are not written yet */
-  size_t cut_n; /* after a failed transaction, the next one has at most so many writes; otherwise 0 */
+  size_t cut_n; /* after a failed transaction or a conflict, the next batch has at most so many; else 0 */
   struct bulk_delete deletion;
   struct large_delete large_delete;
   struct evaluator evaluator;
@@ -249,5 +252,35 @@ void change_pause_scan(struct replica *, struct change_job *);
 /* Returns true if the view must not outlive a batch, because the change would run short of the memory that
  * its own view keeps. */
 bool change_lacks_room_for_view(const struct exchange *, const struct change_job *);
+
+/* ---- change_related.c. All functions but the first accept a change without $has. ---- */
+
+void change_use_related(struct change_job *, struct list_parameters *);
+size_t change_related_memory_bytes(const struct change_job *);
+void change_close_related(struct replica *, struct change_job *);
+
+/* A scan or the check needs a run on its view. Only the scan that collects the matches begins their trust. */
+void change_begin_scan_run(struct exchange *, struct change_job *, struct store_view *);
+void change_begin_trust(struct exchange *, struct change_job *);
+enum scan_result change_scan_next(struct exchange *, struct change_job *, size_t *budget);
+void change_end_scan_run(struct change_job *);
+/* Returns false if an unchanged match must be evaluated again. */
+bool change_trusts_matches(const struct change_job *);
+
+/* Call this before each step of the job's evaluator. If it returns false, wait for the next entry. */
+bool change_prepare_evaluation(struct exchange *, struct change_job *);
+/* Keeps the entries in memory that the batch has yet to follow. Call it after each step. */
+void change_keep_log(struct replica *, const struct change_job *);
+/* Frees the view of the evaluations before a wait, and restarts the writer if there was one. */
+void change_forget_evaluations(struct replica *, struct change_job *);
+
+/* Returns true if the $has of the evaluated or trusted candidates hold behind the last proposal. The caller
+ * then proposes or refuses in this very step. Otherwise the writer has been restarted. */
+bool change_confirm_batch(struct exchange *, struct change_job *);
+/* Call this in the step that has proposed a confirmed batch. */
+void change_skip_own_entries(const struct exchange *, struct change_job *);
+/* After a conflict: whether its entry is not applied yet, and whether there were few enough in a row. */
+bool change_is_blocked(const struct exchange *, const struct change_job *);
+bool change_may_try_again(const struct change_job *, struct error *);
 
 #endif

@@ -18,6 +18,7 @@ enum { ENTRY_WAIT_MS = 200 }; /* longest single wait for the next log entry */
 enum api_action change_await(struct exchange *x, struct change_job *c, enum awaited what) {
   c->awaited = what;
   if (c->is_claim) change_discard_candidates(x->replica, c);
+  change_forget_evaluations(x->replica, c);
   return what == AWAITED_READ ? job_await_linearizable_read(x, &c->job)
                               : job_await_next_entry(x, &c->job, ENTRY_WAIT_MS);
 }
@@ -26,6 +27,7 @@ enum api_action change_await_outcome(struct exchange *x, struct change_job *c) {
   /* Such a claim is over if its write succeeds, and otherwise starts again with a new view. */
   if (change_skips_pending_writes(c)) change_close_scan(x->replica, c);
   if (change_lacks_room_for_view(x, c)) change_suspend_scan(x->replica, c);
+  change_skip_own_entries(x, c);
   c->awaited = AWAITED_OUTCOME;
   return API_WAITING;
 }
@@ -43,6 +45,7 @@ static enum api_action store_end(struct exchange *x, struct change_job *c) {
   struct bytes summary = {0};
   bulk_delete_abandon_entry(&c->deletion, x->replica);
   change_close_scan(x->replica, c);
+  change_forget_evaluations(x->replica, c);
   bulk_delete_write_counts(&c->deletion, &summary);
   const enum end_status status =
       keyed_change_propose_end(&c->key, x, slice_of_bytes(&summary), c->stop, c->progress->has_effect);
@@ -166,6 +169,8 @@ enum api_action change_propose(struct exchange *x, struct change_job *c) {
     write_explain_no_space(x, w->growth_bytes, &error);
     return change_fail(x, c, NULL, &error);
   }
+
+  if (!change_confirm_batch(x, c)) return API_WORKING;
 
   /* After WRITER_MORE, the writes are prepared again, because a schema or a parent has changed. */
   const enum writer_status status = writer_propose(w, x, type, &error);

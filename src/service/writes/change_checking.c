@@ -13,6 +13,8 @@
 #include "api/leader.h"
 #include "base/memory.h"
 #include "filter/ambiguity.h"
+#include "reads/related.h"
+#include "reads/related_change.h"
 #include "reads/shapes.h"
 
 enum { NAMED_FAILURES_MAX = 10, MATCH_UNITS = 32 };
@@ -21,6 +23,7 @@ struct checking {
   struct change_check *filter; /* owned; NULL while the change's first scan collects matches */
   bool reads_collected;        /* the matches are those that this scan has left in `matches` */
   bool only_counts;            /* the check's own scan finds an ambiguous match by itself */
+  struct related_check related;
   bool tries_patch;
   bool sets_plain_values;   /* see the function of that name */
   uint64_t schema_revision; /* of the collection's schema, when the check began */
@@ -61,7 +64,9 @@ static bool must_try_patch(const struct exchange *x, const struct change_job *c)
 }
 
 bool change_needs_check(const struct exchange *x, const struct change_job *c) {
-  return !c->is_claim && (c->selection->query.ambiguities != 0 || must_try_patch(x, c));
+  if (c->is_claim) return false;
+  return c->selection->query.ambiguities != 0 || related_check_is_needed(list_parameters_of(x)) ||
+         must_try_patch(x, c);
 }
 
 /* ---- Beginning and ending ---- */
@@ -85,6 +90,7 @@ static void open_matches(struct exchange *x, struct change_job *c) {
   const struct store *store = replica_store(x->replica);
   const struct slice collection = slice_of_bytes(&c->collection);
   struct store_view *view = store_view_take_documents(store);
+  change_begin_scan_run(x, c, view);
   k->filter = change_check_new(&ensure_list_parameters(x)->selection.query, view, collection);
   change_check_add_patch(k->filter, x, slice_of_bytes(&c->patch));
   k->reads_collected = c->is_exhausted || c->matches.n == c->limit;
@@ -106,6 +112,7 @@ static void open_matches(struct exchange *x, struct change_job *c) {
 
 void change_close_checking(struct change_job *c) {
   if (c->checking == NULL) return;
+  related_check_close(&c->checking->related);
   change_check_free(c->checking->filter);
   store_record_unref(c->checking->first_failed);
   free(c->checking);
@@ -130,7 +137,9 @@ static void restart_check(struct exchange *x, struct change_job *c) {
 
 size_t change_checking_memory_bytes(const struct change_job *c) {
   const struct checking *k = c->checking;
-  return c->failures.capacity + (k != NULL ? sizeof *k + change_check_memory_bytes(k->filter) : 0);
+  if (k == NULL) return c->failures.capacity;
+  return c->failures.capacity + sizeof *k + change_check_memory_bytes(k->filter) +
+         related_check_memory_bytes(&k->related);
 }
 
 /* ---- One match ---- */
@@ -207,7 +216,7 @@ static enum scan_result find_match(struct exchange *x, struct change_job *c, siz
 
   const struct scan_report *report = &c->scan.report;
   if (report->has_ended) return SCAN_END;
-  const enum scan_result found = scan_next(&c->scan, budget);
+  const enum scan_result found = change_scan_next(x, c, budget);
   shape_count_scan(x, &c->scan);
   if (!k->only_counts && found == SCAN_MATCH) k->match = report->record;
   if (found == SCAN_END && report->ambiguity.condition != NULL) k->match = report->record;
@@ -274,12 +283,19 @@ enum api_action change_check_step(struct exchange *x, struct change_job *c, size
     open_matches(x, c);
   }
 
-  if (k->match == NULL) {
+  /* The documents that a $has reads come before the first match. */
+  const struct list_parameters *listing = list_parameters_of(x);
+  struct store_view *view = k->reads_collected ? c->paused_view : c->scan.report.view;
+  related_resume(listing, x);
+  enum check_verdict verdict = related_check_step(&k->related, listing, x, view, budget, &error);
+
+  if (verdict == CHECK_PASSES && k->match == NULL) {
     const enum scan_result found = find_match(x, c, budget);
     if (found != SCAN_MATCH) return found == SCAN_END ? finish_check(x, c) : API_WORKING;
     if (!k->reads_collected && !k->only_counts && !change_require_sortable(x, c)) return API_RESPONDED;
   }
-  if (check_match(x, c, budget, &error) != CHECK_REFUSES) return API_WORKING;
+  if (verdict == CHECK_PASSES) verdict = check_match(x, c, budget, &error);
+  if (verdict != CHECK_REFUSES) return API_WORKING;
 
   /* The patch's failures so far are not the cause. */
   c->failed_n = 0;

@@ -10,7 +10,7 @@
 
 enum { CHANGE_LISTED_MAX = 1000 }; /* up to this limit, the response has the changed documents */
 
-extern const struct parameter bulk_delete_parameters[], dry_run_parameters[];
+extern const struct parameter bulk_delete_parameters[], bulk_change_parameters[];
 
 /* Reads the patch of a PATCH, and with ?filter=body the filter, or rejects the request. *patch points into
  * the body. `kind` and `is_plain` are as for patch_read_body(). */

@@ -109,6 +109,7 @@ enum api_action change_begin_response(struct exchange *x, struct change_job *c) 
   bulk_delete_abandon_entry(&c->deletion, x->replica);
   claim_permit_release(&c->permit);
   change_close_scan(x->replica, c);
+  change_forget_evaluations(x->replica, c);
 
   for (size_t i = 0; i < c->documents_n; i++) c->documents_bytes += c->documents[i]->body_bytes;
   /* These documents take no new memory. Counted in full, they could end the connection after the change. */

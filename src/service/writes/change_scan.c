@@ -38,9 +38,10 @@ void change_update_candidate(struct exchange *x, struct change_job *c, uint64_t 
   next->id = store_record_id(next->base);
   w->stage = STAGE_HAS_BASE;
 
-  /* The filter is evaluated again if the document or the schema has changed since the match. That is also the
-   * only way to learn whether the document matches by accident. */
-  const bool still_matches = next->base->revision == matched_revision && !c->was_bound_again;
+  /* The filter is evaluated again if the document, the schema or a related collection has changed since the
+   * match. That is also the only way to learn whether the document matches by accident. */
+  const bool still_matches =
+      next->base->revision == matched_revision && !c->was_bound_again && change_trusts_matches(c);
   if (still_matches && (c->selection->query.ambiguities == 0 || matched_revision <= c->checked_revision))
     return;
   w->stage = STAGE_MATCHING;
@@ -107,6 +108,7 @@ void change_discard_candidates(struct replica *replica, struct change_job *c) {
 
 void change_close_scan(struct replica *replica, struct change_job *c) {
   if (c->is_scanning) job_free_store_view(replica, scan_close(&c->scan));
+  if (c->is_scanning || c->paused_view != NULL) change_end_scan_run(c);
   if (c->paused_view != NULL) job_free_store_view(replica, c->paused_view);
   c->is_scanning = false;
   c->paused_view = NULL;
@@ -157,8 +159,10 @@ bool change_lacks_room_for_view(const struct exchange *x, const struct change_jo
 
 /* While a view lives, each write copies leaves of all indexes. So an unsorted change of all matches takes
  * them out of its view, and frees the view before it writes them. With a limit, it could collect too many.
- * But in serial order, each further scan may cost a pass over the collection. */
+ * But in serial order, each further scan may cost a pass over the collection. And a batch with $has needs the
+ * filter for itself. */
 bool change_collects_matches(const struct change_job *c) {
+  if (c->related != NULL) return true;
   if (c->selection->has_serial_order) return !c->is_claim;
   return c->limit == UINT64_MAX && c->selection->query.keys_n == 0;
 }
@@ -203,6 +207,8 @@ static void open_scan(struct exchange *x, struct change_job *c) {
   goal.after_values = c->after_place.values;
 
   struct store_view *view = c->paused_view != NULL ? c->paused_view : store_view_take_documents(store);
+  change_begin_scan_run(x, c, view);
+  change_begin_trust(x, c);
   scan_open_view(&c->scan, view, store, slice_of_bytes(&c->collection), c->selection, &goal);
   c->is_scanning = true;
   c->paused_view = NULL;
@@ -248,7 +254,7 @@ enum api_action change_scan_step(struct exchange *x, struct change_job *c, size_
   const bool is_view_used_up = !change_sorts_by_fields(c) && c->view_bytes > VIEW_BYTES_MAX;
   if (!c->is_scanning || is_view_used_up) open_scan(x, c);
 
-  const enum scan_result found = scan_next(&c->scan, budget);
+  const enum scan_result found = change_scan_next(x, c, budget);
   shape_count_scan(x, &c->scan); /* for the statistics of GET /v1/activity */
   if (found == SCAN_MATCH) return take_match(x, c, budget);
   if (found == SCAN_END) handle_end_of_scan(x, c);

@@ -7,7 +7,8 @@
  * document behind the rejected one is changed. A delete of parents adds its actions (bulk_delete.h), and
  * another delete may take thousands of matches at once (large_delete.h). When the schema changes, the scan
  * pauses, and the filter is bound again. With an idempotency key, each entry also stores how far the change
- * has come, so that a retry can continue it (change_progress.c).
+ * has come, so that a retry can continue it (change_progress.c). With $has, a batch also depends on other
+ * collections (change_related.c).
  *
  * This file has the endpoint and the job's loop. change.h lists the other files. */
 #include "api/idempotency.h"
@@ -18,6 +19,7 @@
 #include "base/memory.h"
 #include "filter/ambiguity.h"
 #include "reads/binding.h"
+#include "reads/related_change.h"
 #include "reads/serial_order.h"
 #include "store/old_names.h"
 #include "tables/stale_names.h"
@@ -42,6 +44,9 @@ static enum api_action refuse_candidate(struct exchange *x, struct change_job *c
                           change_is_delete(c) ? REFUSED_DELETES : REFUSED_WRITES);
   }
 
+  /* The write that makes the candidate fail may also have made its $has false. */
+  if (!change_confirm_batch(x, c)) return API_WORKING;
+
   /* A deposed leader may refuse wrongly, so a claim reads first. "Busy" says nothing about the data. */
   const struct store_record *document = c->writer.n > 0 ? writer_next(&c->writer)->base : NULL;
   return c->is_current || error->problem == PROBLEM_BUSY ? change_fail(x, c, document, error)
@@ -54,6 +59,7 @@ static enum api_action match_candidate(struct exchange *x, struct change_job *c,
   struct error error;
   if (w->stage == STAGE_NEW) change_update_candidate(x, c, writer_next(w)->base->revision, budget);
   if (w->stage != STAGE_MATCHING || *budget == 0) return API_WORKING;
+  if (!change_prepare_evaluation(x, c)) return change_await(x, c, AWAITED_ENTRY);
 
   const enum evaluation evaluation = evaluator_step(&c->evaluator, budget);
   if (evaluation == EVALUATION_FAILS) writer_drop_next(w);
@@ -94,6 +100,9 @@ static enum api_action find_candidate(struct exchange *x, struct change_job *c, 
   if (change_sorts_by_fields(c) && c->writer.n > 0 && change_deletes_parents(x, c))
     return change_propose(x, c);
 
+  /* The next scan replaces all that vouches for the $has of these candidates. */
+  if (c->related != NULL && c->writer.n > 0) return change_propose(x, c);
+
   /* While a large entry is being applied, a new view may lack the indexes, and would read every document. */
   if (c->writer.n == 0 && store_hides_indexes(replica_store(x->replica)))
     return change_await(x, c, AWAITED_ENTRY);
@@ -111,6 +120,7 @@ static enum api_action find_candidate(struct exchange *x, struct change_job *c, 
 static bool keeps_its_names(const struct exchange *x, struct change_job *c, struct error *error) {
   const struct slice collection = slice_of_bytes(&c->collection), patch = slice_of_bytes(&c->patch);
   if (!query_keeps_its_names(x, collection, &c->selection->query, c->names_index, error)) return false;
+  if (!related_change_keeps_names(list_parameters_of(x), x, c->names_index, error)) return false;
   if (!change_is_delete(c) &&
       !patch_keeps_its_names(x, collection, c->writer.patch_kind, patch, c->names_index, error))
     return false;
@@ -135,7 +145,8 @@ static enum api_action bind_filter(struct exchange *x, struct change_job *c, siz
   enum schema_result bound = SCHEMA_INVALID;
   if (choose_order(x, c, &error)) bound = list_bind(ensure_list_parameters(x), x, collection, budget, &error);
   if (bound == SCHEMA_MORE) return API_WORKING;
-  if (bound == SCHEMA_INVALID || !keeps_its_names(x, c, &error))
+  if (bound == SCHEMA_INVALID || !keeps_its_names(x, c, &error) ||
+      !related_change_fits(list_parameters_of(x), x, change_is_delete(c), &error))
     return c->is_claim ? refuse_candidate(x, c, &error) : change_fail(x, c, NULL, &error);
 
   /* A change that has begun was checked before. */
@@ -156,7 +167,12 @@ static bool must_bind_again(const struct exchange *x, struct change_job *c) {
   if (c->schema_index == replica_applied(x->replica)) return false;
   c->schema_index = replica_applied(x->replica);
   if (has_written_all(c)) return false;
-  return !list_is_bound(list_parameters_of(x), x, slice_of_bytes(&c->collection)) ||
+
+  /* A $has also needs its references and rights. If one is gone, the binding reports that. */
+  const struct list_parameters *listing = list_parameters_of(x);
+  struct error reported_later;
+  return !list_is_bound(listing, x, slice_of_bytes(&c->collection)) || !related_change_is_bound(listing, x) ||
+         !related_change_fits(listing, x, change_is_delete(c), &reported_later) ||
          store_may_have_old_names_after(replica_store(x->replica), c->names_index);
 }
 
@@ -164,6 +180,7 @@ static bool must_bind_again(const struct exchange *x, struct change_job *c) {
 static enum api_action bind_again(struct exchange *x, struct change_job *c) {
   if (c->is_claim) return claim_begin_attempt(x, c);
   change_pause_scan(x->replica, c);
+  change_forget_evaluations(x->replica, c);
   writer_restart(&c->writer);
   c->was_bound_again = true;
   c->checked_revision = 0;
@@ -176,7 +193,7 @@ static enum api_action bind_again(struct exchange *x, struct change_job *c) {
 /* Returns true if the collected matches come next, still match, and need no actions of references. */
 static bool may_take_large_entry(const struct exchange *x, const struct change_job *c) {
   if (!change_is_delete(c) || c->limit != UINT64_MAX || c->is_scanning || c->writer.n > 0) return false;
-  return !c->was_bound_again && !c->is_dry_run && !change_deletes_parents(x, c);
+  return !c->was_bound_again && !c->is_dry_run && !change_deletes_parents(x, c) && change_trusts_matches(c);
 }
 
 static enum api_action delete_with_actions(struct exchange *x, struct change_job *c, size_t *budget) {
@@ -235,6 +252,10 @@ static enum api_action change_documents(struct exchange *x, struct change_job *c
   if (!c->is_claim && !has_written_all(c) && !leader_can_start_batch(x, &error))
     return change_fail(x, c, NULL, &error);
 
+  /* After a conflict of its $has, a batch starts again on a view that has the other write. */
+  if (!change_may_try_again(c, &error)) return change_fail(x, c, NULL, &error);
+  if (change_is_blocked(x, c)) return change_await(x, c, AWAITED_ENTRY);
+
   /* An entry of bulk_delete.h takes several steps, and is finished before the next one begins. */
   if (bulk_delete_is_under_way(&c->deletion)) return delete_with_actions(x, c, budget);
 
@@ -242,13 +263,14 @@ static enum api_action change_documents(struct exchange *x, struct change_job *c
 
   /* If no large entry is worthwhile, an ordinary batch takes the matches. */
   if (may_take_large_entry(x, c)) {
+    if (!change_confirm_batch(x, c)) return API_WORKING;
     const enum large_delete_status status =
         large_delete_step(&c->large_delete, x, &c->matches, &c->evaluator, c->checked_revision, budget);
     if (status == LARGE_DELETE_MORE) return API_WORKING;
     if (status == LARGE_DELETE_PROPOSED) return change_await_outcome(x, c);
   }
 
-  /* A batch ends early if an entry with actions takes no more matches, or a failed transaction has cut it. */
+  /* A batch ends early if an entry with actions takes no more matches, or a failure has cut it. */
   if (bulk_delete_has_enough(&c->deletion, w->ready_n)) return change_propose(x, c);
   if (c->cut_n > 0 && w->ready_n == c->cut_n) return change_propose(x, c);
 
@@ -304,6 +326,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   }
   if (action == API_WORKING) note_advance(x, c); /* a long scan advances without a log entry */
   if (action == API_WORKING && c->phase == PHASE_RESPONDING) action = change_write_response(x, c, budget);
+  change_keep_log(x->replica, c);
 
   /* A batch counts twice, because it is also copied into the log. */
   job->bytes = sizeof *c + c->patch.capacity + c->notes.capacity +
@@ -311,7 +334,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
                c->writer.bytes + c->documents_bytes + c->body.capacity +
                (c->row != NULL ? sizeof *c->row : 0) + (c->is_scanning ? scan_memory_bytes(&c->scan) : 0);
   job->bytes += bulk_delete_memory_bytes(&c->deletion) + change_checking_memory_bytes(c);
-  job->bytes += c->key.progress.capacity + c->leftovers.capacity;
+  job->bytes += c->key.progress.capacity + c->leftovers.capacity + change_related_memory_bytes(c);
   return action;
 }
 
@@ -358,6 +381,7 @@ static void release(struct job *job) {
   bulk_delete_close(&c->deletion, job->replica);
   change_close_checking(c);
   change_discard_candidates(job->replica, c);
+  change_close_related(job->replica, c);
   while (c->documents_n > 0) store_record_unref(c->documents[--c->documents_n]);
   queue_close(&c->matches);
   free(c->documents);
@@ -422,6 +446,7 @@ enum api_action filtered_write(struct exchange *x) {
   c->deletion.is_dry_run = change_is_delete(c) && is_dry_run;
   c->matches = QUEUE_OF(struct store_record *);
   if (!claims && idempotency_get_key_and_hash(x->call) != NULL) change_use_key(c);
+  if (list_parameters_of(x)->relations != NULL) change_use_related(c, ensure_list_parameters(x));
   /* Even the minimal response to a claim needs its document, for the headers. A dry run makes no
    * patched documents. */
   if (claims || (limit <= CHANGE_LISTED_MAX && !x->call->minimal && (!is_dry_run || change_is_delete(c))))

@@ -30,6 +30,7 @@ enum mark_flag {
   MARK_EXISTS = 1 << 4,   /* a document whose existence matters */
   MARK_WRITTEN = 1 << 5,  /* a document of an expected collection that may have changed since the view */
   MARK_CONTENT = 1 << 6,  /* a document read with a content ETag or joins; it is checked as lists are */
+  MARK_WHOLE = 1 << 7,    /* a collection in which every write matters */
 };
 
 struct mark {
@@ -100,6 +101,10 @@ void footprint_add_document(struct footprint *f, struct slice collection, struct
   if (mark_document(f, collection, id, MARK_READ) & MARK_WRITTEN) f->conflict_index = f->log.index;
 }
 
+void footprint_add_collection(struct footprint *f, struct slice collection) {
+  add_mark(f, hash_of_collection(f, collection), MARK_USED | MARK_WHOLE);
+}
+
 void footprint_add_existence(struct footprint *f, struct slice collection, struct slice id) {
   mark_document(f, collection, id, MARK_EXISTS);
 }
@@ -147,7 +152,7 @@ static bool begin_write(struct footprint *f, const struct exchange *x, bool is_c
   const unsigned collection = flags_of(f, collection_hash);
   budget_spend(budget, WRITE_UNITS + (write->collection.n + write->id.n) / NAME_BYTES_PER_UNIT);
   if (collection == 0) return false; /* no result depends on this collection */
-  if (write->type == COMMAND_DROP) return true;
+  if (write->type == COMMAND_DROP || (collection & MARK_WHOLE)) return true;
 
   const uint64_t hash = hash_of_document(f, collection_hash, write->id);
   const unsigned document = flags_of(f, hash);
@@ -427,4 +432,9 @@ bool footprint_follow(struct footprint *f, const struct exchange *x, bool is_com
     if (conflicts) f->conflict_index = f->log.index;
   }
   return true;
+}
+
+void footprint_skip_proposals(struct footprint *f, const struct exchange *x) {
+  assert(f->conflict_index == 0 && f->log.entry == NULL);
+  f->log.index = replica_last_proposal(x->replica);
 }

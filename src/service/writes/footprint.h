@@ -69,6 +69,8 @@ size_t footprint_memory_bytes(const struct footprint *);
 
 /* Adds a document's version, or its absence. */
 void footprint_add_document(struct footprint *, struct slice collection, struct slice id);
+/* Adds all documents of a collection. A footprint that has nothing else needs no view. */
+void footprint_add_collection(struct footprint *, struct slice collection);
 /* Adds only that a document exists. */
 void footprint_add_existence(struct footprint *, struct slice collection, struct slice id);
 /* Allows footprint_add_document() for this collection after following has begun, as expansions need it. */
@@ -87,5 +89,7 @@ void footprint_end_list_at(struct footprint *, size_t list, const struct place *
  * it cannot tell, because entries have left the memory or proposals have moved, it reports a conflict with an
  * applied entry. */
 bool footprint_follow(struct footprint *, const struct exchange *, bool is_complete, size_t *budget);
+/* Leaves out the caller's own proposals, which it has made since it followed the log to its end. */
+void footprint_skip_proposals(struct footprint *, const struct exchange *);
 
 #endif

@@ -117,7 +117,7 @@ def test_export_of_joined_and_computed_fields(coracle):
     assert "NDJSON and CSV" in coracle(*words, "--file", "all.db", status=USAGE).stderr
 
 
-def test_has_selects_only_for_reads(coracle):
+def test_has_needs_no_reference_in_reads(coracle):
     orphans = '{"$not": {"$has": {"one": "users", "by": "user"}}}'
     for command in ("list", "export"):
         assert rows(coracle(command, "orders", orphans, "--fields", "id")) == [{"id": "b"}]

@@ -59,6 +59,24 @@ static void count_writes(struct change_report *report, size_t n, uint64_t revisi
   if (report->revision == 0) report->revision = revision;
 }
 
+/* Appends the path of a change by filter, with the options for its writes. */
+static void append_change_path(const struct document_options *options, const char *limit,
+                               struct bytes *path) {
+  bytes_printf(path, "/v1/collections/%s?limit=%s", options->arguments.at[0], limit);
+  if (options->expires_in_ms != 0)
+    bytes_printf(path, "&expires_in=%" PRIu64, options->expires_in_ms / SECOND_MS);
+  if (options->keep_timestamps) bytes_append_string(path, "&timestamps=keep");
+}
+
+/* Reports that the patch, a schema, a unique index or a reference has rejected a document. */
+static void fail_on_document(struct client *client, struct slice id, struct slice problem) {
+  struct bytes why = {0};
+  struct slice detail;
+  if (find_field(problem, "detail", &detail)) output_append_value(detail, &why);
+  client_fail(client, "the document %.*s: %s", (int)id.n, id.at, bytes_text(&why));
+  bytes_close(&why);
+}
+
 /* ---- One document ---- */
 
 /* Sends a delete with atomic=false. Repeating it continues it, so it needs no key. *has_begun says that an
@@ -121,10 +139,7 @@ static enum outcome claim_next(struct batches *batches) {
     return OUTCOME_CONFLICT;
   }
   struct bytes path = {0};
-  bytes_printf(&path, "/v1/collections/%s?limit=1", options->arguments.at[0]);
-  if (options->expires_in_ms != 0)
-    bytes_printf(&path, "&expires_in=%" PRIu64, options->expires_in_ms / SECOND_MS);
-  if (options->keep_timestamps) bytes_append_string(&path, "&timestamps=keep");
+  append_change_path(options, "1", &path);
   add_parameter(&path, slice_of("id:eq"), id);
   add_selection(&path, options);
   const enum outcome outcome =
@@ -175,6 +190,55 @@ static enum outcome skip_vanished_matches(struct batches *batches) {
   return outcome;
 }
 
+/* ---- Batches with $has ---- */
+
+/* Appends the body of a change by the filter and the next ids. Returns their number. */
+static size_t append_related_body(const struct batches *batches, struct bytes *body) {
+  const size_t first = batches_finished(batches);
+  size_t n = 0;
+  bytes_append_string(body, "{\"filter\":{\"id\":{\"in\":[");
+  for (; n < batches->writes_max && first + n < batches->matches->n && body->n < BODY_BYTES; n++)
+    bytes_printf(body, "%s%s", n > 0 ? "," : "", batches->matches->at[first + n].id);
+  bytes_printf(body, "]},\"$and\":[%s]}", batches->related_filter);
+  if (batches->patch != NULL) bytes_printf(body, ",\"patch\":%s", batches->patch);
+  bytes_append_string(body, "}");
+  return n;
+}
+
+static enum outcome write_related_batch(struct batches *batches) {
+  struct client *client = batches->client;
+  struct bytes path = {0}, body = {0};
+  append_change_path(batches->options, "all", &path);
+  add_selection_beside_body(&path, batches->options);
+  const size_t n = append_related_body(batches, &body);
+  const enum outcome outcome =
+      send_write(batches, batches->patch != NULL ? "PATCH" : "DELETE", bytes_text(&path), bytes_text(&body));
+  bytes_close(&path);
+  bytes_close(&body);
+
+  /* A change that stops halfway says how far it has come, and has its cause in a field of its own. */
+  const struct slice response = response_of(client, JSON_OBJECT);
+  uint64_t changed_n = 0;
+  const bool has_count = find_number(response, "changed", &changed_n) && changed_n <= n;
+  if (has_count) count_writes(&batches->report, changed_n, revision_of_change(&client->reply));
+  if (outcome == OUTCOME_DONE) {
+    if (!has_count) return fail_on_response(client);
+    batches->report.skipped_n += n - changed_n;
+    return outcome;
+  }
+  const bool is_incomplete = reply_has_error_code(&client->reply, "change_incomplete");
+  const struct slice cause = is_incomplete ? field_of(response, "problem") : response;
+  struct slice id;
+  struct bytes why = {0};
+  text_of(cause, "detail", &why);
+  if (find_field(response, "id", &id))
+    fail_on_document(client, id, cause);
+  else if (is_incomplete)
+    client_fail(client, "%s", bytes_text(&why));
+  bytes_close(&why);
+  return is_incomplete || is_conflict(&client->reply) ? OUTCOME_CONFLICT : outcome;
+}
+
 /* ---- Transactions ---- */
 
 static void append_operation(const struct batches *batches, const struct match *match, struct bytes *body) {
@@ -190,15 +254,6 @@ static void append_operation(const struct batches *batches, const struct match *
   if (batches->patch != NULL) bytes_printf(body, ",\"body\":%s", batches->patch);
   bytes_append_string(body, "}");
   bytes_close(&id);
-}
-
-/* Reports that the patch, a schema, a unique index or a reference has rejected a document. */
-static void fail_on_document(struct client *client, const struct match *match, struct slice problem) {
-  struct bytes why = {0};
-  struct slice detail;
-  if (find_field(problem, "detail", &detail)) output_append_value(detail, &why);
-  client_fail(client, "the document %s: %s", match->id, bytes_text(&why));
-  bytes_close(&why);
 }
 
 /* Handles a transaction of `n` writes that has failed. Returns OUTCOME_DONE if the change can continue. */
@@ -224,7 +279,7 @@ static enum outcome handle_failure(struct batches *batches, size_t n, enum outco
   struct match *unfinished = &batches->matches->at[batches_finished(batches)];
   const struct match failed = unfinished[position];
   if (status != 404 && status != 412) {
-    fail_on_document(client, &failed, problem);
+    fail_on_document(client, slice_of(failed.id), problem);
     return status == 400 ? OUTCOME_INVALID : OUTCOME_CONFLICT;
   }
 
@@ -237,6 +292,7 @@ static enum outcome handle_failure(struct batches *batches, size_t n, enum outco
 }
 
 enum outcome batches_write_next(struct batches *batches) {
+  if (batches->related_filter != NULL) return write_related_batch(batches);
   if (should_list_again(batches)) return skip_vanished_matches(batches);
   const size_t first = batches_finished(batches);
   assert(first < batches->matches->n && batches->wanted_n > 0);

@@ -7,6 +7,9 @@
  * A document that was written since then gets a claim instead: a change with limit=1, by the user's filters
  * and the document's id. The leader then decides whether it still matches, however often others write it.
  *
+ * A revision does not show whether a $has is still true. With one, each batch is therefore such a change by
+ * the user's filters and the batch's ids, and the leader decides for all of them.
+ *
  * A field's name may have got another meaning by then. So all requests name the revision of the count, and
  * the leader refuses a filter or patch with a field that was renamed or removed since.
  *
@@ -22,15 +25,16 @@ struct change_report {
   uint64_t revision;  /* of one of the writes, or 0 */
 };
 
-/* The caller sets the first seven fields. */
+/* The caller sets the first eight fields. */
 struct batches {
   struct client *client;
   const struct document_options *options;
-  const char *patch;       /* NULL for a delete */
-  struct matches *matches; /* their order changes, so that the finished ones come first */
-  size_t writes_max;       /* of a transaction; it falls if a node finds one too large */
-  bool allows_parts;       /* a delete that is too large for one step is repeated with atomic=false */
-  bool may_cascade;        /* a delete may take later matches with it */
+  const char *patch;          /* NULL for a delete */
+  struct matches *matches;    /* their order changes, so that the finished ones come first */
+  size_t writes_max;          /* of a transaction; it falls if a node finds one too large */
+  bool allows_parts;          /* a delete that is too large for one step is repeated with atomic=false */
+  bool may_cascade;           /* a delete may take later matches with it */
+  const char *related_filter; /* see find_related_filter() */
 
   uint64_t skipped_at_list_n; /* report.skipped_n when the matches were last listed */
   size_t wanted_n;            /* writes of the next transaction; there are fewer after a conflict */

@@ -1,10 +1,59 @@
 #include "cmd/documents/matches.h"
 
 #include "base/array.h"
+#include "base/list.h"
 #include "base/memory.h"
 #include "client/reply.h"
+#include "filter/id_test.h"
 
 #include <stdlib.h>
+
+/* ---- The filters ---- */
+
+const char *find_json_filter(const struct document_options *options) {
+  for (size_t i = 0; i < options->where.n; i++)
+    if (is_json_filter(options->where.at[i])) return options->where.at[i];
+  return NULL;
+}
+
+void add_selection_beside_body(struct bytes *path, const struct document_options *options) {
+  const char *in_body = find_json_filter(options);
+  struct document_options in_url = *options;
+  in_url.where.n = 0;
+  for (size_t i = 0; i < options->where.n; i++)
+    if (options->where.at[i] != in_body) in_url.where.at[in_url.where.n++] = options->where.at[i];
+  if (in_body != NULL) bytes_append_string(path, "&filter=body");
+  add_selection(path, &in_url);
+}
+
+struct has_finder {
+  struct has_reader reader;
+  bool is_found;
+};
+
+static struct id_test *note_has(struct has_reader *reader, struct slice object, struct slice *field,
+                                struct bytes *fault) {
+  (void)object, (void)field, (void)fault;
+  CONTAINER_OF(reader, struct has_finder, reader)->is_found = true;
+  return NULL;
+}
+
+/* The node has accepted the filter, so nothing but a $has ends its parsing. */
+const char *find_related_filter(const struct document_options *options) {
+  const char *filter = find_json_filter(options);
+  if (filter == NULL) return NULL;
+
+  size_t values_n = 0;
+  struct has_finder finder = {{note_has, &values_n}, false};
+  struct query query = {0};
+  struct bytes ignored = {0};
+  query_add_json_with_has(&query, slice_of(filter), &finder.reader, &ignored);
+  query_close(&query);
+  bytes_close(&ignored);
+  return finder.is_found ? filter : NULL;
+}
+
+/* ---- The matches ---- */
 
 static enum outcome add_page(struct client *client, struct slice result, struct matches *matches) {
   struct slice rows, row, document, id;

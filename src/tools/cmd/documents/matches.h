@@ -27,4 +27,10 @@ enum outcome matches_find(struct client *, const struct document_options *, cons
 enum outcome matches_find_again(struct client *, const struct document_options *, struct matches *);
 void matches_close(struct matches *);
 
+/* Returns the --where that is in JSON, or NULL. The second function returns it only if it has $has. */
+const char *find_json_filter(const struct document_options *);
+const char *find_related_filter(const struct document_options *);
+/* Like add_selection(), for a change whose body has the filter in JSON, if there is one. */
+void add_selection_beside_body(struct bytes *path, const struct document_options *);
+
 #endif

@@ -1,6 +1,7 @@
 #include "cmd/documents/patch_checks.h"
 
 #include "client/reply.h"
+#include "cmd/documents/matches.h"
 #include "requests/output.h"
 #include "requests/schemas.h"
 #include "schema/completion.h"
@@ -89,15 +90,9 @@ enum outcome try_patch(struct client *client, const struct document_options *opt
   add_fields_since(&headers, options->fields_since);
 
   /* A filter in JSON may be too long for a URL. */
-  struct document_options in_url = *options;
-  for (size_t i = 0; i < options->where.n; i++) {
-    if (!is_json_filter(options->where.at[i])) continue;
-    bytes_printf(&body, "{\"filter\":%s,\"patch\":%s}", options->where.at[i], patch);
-    bytes_append_string(&path, "&filter=body");
-    in_url.where.at[i] = in_url.where.at[--in_url.where.n];
-    break;
-  }
-  add_selection(&path, &in_url);
+  const char *filter = find_json_filter(options);
+  if (filter != NULL) bytes_printf(&body, "{\"filter\":%s,\"patch\":%s}", filter, patch);
+  add_selection_beside_body(&path, options);
 
   const struct http_client_call call = {.method = "PATCH",
                                         .url = bytes_text(&path),

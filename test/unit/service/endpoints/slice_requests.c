@@ -441,6 +441,9 @@ static const struct slice_request serial_ids[] = {
 
 #define KITS "/v1/collections/kits"
 #define PARTS "/v1/collections/parts"
+#define IN_KIT                                                                                               \
+  "{\"$has\":{\"one\":\"kits\",\"by\":\"kit\",\"filter\":{\"name\":{\"gt\":\"!\",\"notContains\":"           \
+  "\"nowhere\"}}}}"
 static const struct slice_request cascades[] = {
     {200, "POST", KITS, NDJSON MINIMAL, "{\"id\":1}\n{\"id\":2}\n{\"id\":3}\n"},
     {201, "PUT", PARTS "/references/kit?to=kits&on_delete=cascade", NULL, NULL},
@@ -456,6 +459,14 @@ static const struct slice_request cascades[] = {
      "{\"method\":\"delete\",\"path\":\"kits/3\"}]}"},
     {204, "DELETE", KITS "/2", KEY("b"), NULL},
     GET(200, PARTS),
+    {201, "PUT", KITS "/schema/current?strict=true", JSON,
+     "{\"properties\":{\"name\":{\"type\":\"string\"}}}"},
+    {200, "PUT", KITS "/1", JSON, "{\"name\":\"$JSON\"}"},
+    {200, "POST", "/v1/reads", JSON,
+     "{\"reads\":[{\"path\":\"parts\",\"filter\":" IN_KIT ",\"guard\":true}]}"},
+    {200, "PATCH", PARTS "?limit=5&filter=body", JSON KEY("c"),
+     "{\"filter\":" IN_KIT ",\"patch\":{" LARGE "}}"},
+    {200, "DELETE", PARTS "?limit=all&filter={\"$not\":" IN_KIT "}", NULL, NULL},
     {200, "DELETE", KITS "?id:eq=1&limit=all&atomic=false", NULL, NULL},
     {0},
 };
