@@ -5,6 +5,7 @@
 
 The rows are a serial table with a reference and its index. sqlite3 reads the backup's lines into a temporary table, and
 takes them apart with its JSON operators. It fills the same tables as the export, and writes no journal either.
+Then `coracle sql` answers three questions, against the export of their tables and the same query by sqlite3.
 
 The second part exports that many collections and a tenth of them, in both formats: a node's plain collections, and a
 backup's serial tables with an index each. It compares the command's processor time. --rows 0 skips the first part."""
@@ -19,6 +20,7 @@ from pathlib import Path
 from statistics import median
 
 from measure import ClusterMaker, Failure, ask, in_turns, parser_of, run_benchmark, run_command, run_measured
+from node import Node
 from sqlite import ROWS, TABLE
 
 CUSTOMERS = """CREATE TABLE customers (id integer PRIMARY KEY);
@@ -34,6 +36,12 @@ INSERT INTO customers SELECT line->>'$.document.id' FROM lines WHERE line GLOB '
 INSERT INTO orders SELECT {fields} FROM lines WHERE line GLOB '{{"collection":"orders","doc*';
 {indexes}
 """
+QUESTIONS = {  # their tables, and the statement
+    "totals": ("orders", "SELECT strftime('%Y-%m', created), sum(price * customer), avg(price) FROM orders GROUP BY 1"),
+    "subquery": ("customers,orders",
+                 "SELECT max((SELECT sum(price) FROM orders WHERE customer = c.id)) FROM customers c"),
+    "window": ("orders", "SELECT *, sum(price) OVER (ORDER BY created) AS s FROM orders ORDER BY s DESC LIMIT 10"),
+}
 
 
 def script_like(exported: Path, backup: Path) -> str:
@@ -77,6 +85,22 @@ def measure_rows(make_cluster: ClusterMaker, options: argparse.Namespace) -> Non
     print(f"{'postgresql':21}{run_command(node, 'export', '--format=postgresql', '--file', script, '--overwrite')}")
     ratio = median(seconds["export"]) / median(seconds["sqlite3"])
     print(f"The export takes {ratio:.2f} times as long as the backup and its import by sqlite3.")
+    measure_questions(node, exported, options.rounds)
+
+
+def measure_questions(node: Node, file: Path, rounds: int) -> None:
+    for name, (tables, statement) in QUESTIONS.items():
+        seconds: dict[str, list[float]] = {"sql": [], "export": []}
+        for way in in_turns(list(seconds), rounds):
+            if way == "sql":
+                used = processor_seconds(node.binary, "sql", statement, "--node", node.address)
+            else:
+                used = processor_seconds(node.binary, "export", "--tables", tables, "--file", file, "--overwrite",
+                                         "--node", node.address) + processor_seconds("sqlite3", file, statement)
+            seconds[way].append(used)
+        ours, theirs = median(seconds["sql"]), median(seconds["export"])
+        print(f"{name:12}coracle sql takes {ours:.2f} s of CPU, and the export with the query {theirs:.2f} s: "
+              f"{ours / theirs:.2f} times as long")
 
 
 def write_backup(file: Path, collections_n: int, has_tables: bool) -> None:

@@ -5,6 +5,7 @@
 
 #include "api/job.h"
 #include "query/selection.h"
+#include "transfer/csv_cell.h"
 
 /* Exports up to `limit` documents of x->collection as NDJSON, starting after the id in ?after=. */
 enum api_action collection_export(struct exchange *, uint64_t limit);
@@ -15,8 +16,6 @@ enum api_action export_selection_as_ndjson(struct exchange *, const struct selec
 enum api_action csv_export(struct exchange *, const struct selection *);
 /* Ends such an export, whose parameters do not fit its documents. */
 enum api_action export_fail(struct exchange *, const char *message);
-/* Appends a short JSON value as a cell of such a CSV file. A missing value (.at is NULL) is an empty cell. */
-void csv_append_cell(struct slice value, struct bytes *out);
 #define CSV_BYTE_ORDER_MARK "\xEF\xBB\xBF" /* without it, Excel does not read UTF-8 */
 #define CSV_MEDIA_TYPE "text/csv; charset=utf-8"
 

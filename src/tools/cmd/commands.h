@@ -23,6 +23,7 @@
   X(delete, "delete a document, or all that match")                                                          \
   X(list, "query documents, or list the collections")                                                        \
   X(count, "count documents")                                                                                \
+  X(sql, "answer a SELECT from a temporary copy of its collections")                                         \
   X(watch, "print changes as they happen")                                                                   \
   X(lock, "run a command while holding a lock")                                                              \
   GROUP("Collections")                                                                                       \

@@ -35,9 +35,8 @@ static const struct {
     {"tail follow subscribe changes listen monitor", "'coracle watch' prints changes as they happen"},
 
     /* SQL and shells */
-    {"sql select psql sqlite sqlite3", "Coracle has no SQL. 'coracle list' queries a collection, and "
-                                       "'coracle export --file copy.db' makes a copy "
-                                       "that SQLite can query"},
+    {"select psql sqlite sqlite3",
+     "'coracle sql' answers a SELECT, and 'coracle export --file copy.db' makes a database for SQLite"},
     {"shell repl cli client mongosh",
      "Coracle has no shell of its own: run commands such as 'coracle list', or open the console at "
      "http://127.0.0.1:8001/"},

@@ -108,6 +108,7 @@ static const struct {
     {"force", "overwrite", "--overwrite replaces the file if it exists"},
     {"y force", "yes", "--yes skips the question, but overrides no check"},
     {"csv", "format", "--format csv exports CSV"},
+    {"csv format", "param", "--output csv prints CSV, and --output also takes text or json"},
     {"csv", "group", "'coracle export COLLECTION --format csv' prints CSV"},
     {"o out", "file", "--file FILE names the file to write"},
     {"o out file archive", "tokens", "the file needs no option, as in 'coracle backup shop.ndjson'"},

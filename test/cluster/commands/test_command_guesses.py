@@ -15,8 +15,8 @@ CONSOLE = "curl -s -H 'Accept: text/html' http://127.0.0.1:8001/"
 # The guesses, a part of their advice, the command that obeys it, and a regular expression for that command's output.
 # Each row leaves the shop as the others need it.
 GUESSES = [
-    (["sql", "select", "'SELECT * FROM orders'"], "'coracle list' queries", "coracle list products", "Oar"),
-    (["sql", "sqlite3 shop.db"], "'coracle export --file copy.db'",
+    (["select", "'SELECT * FROM orders'"], "'coracle sql' answers", "coracle sql 'SELECT * FROM products'", "Oar"),
+    (["psql", "sqlite3 shop.db"], "'coracle export --file copy.db'",
      "coracle export --file copy.db && head -c 15 copy.db", "SQLite format 3"),
     (["shell", "console", "ui"], "http://127.0.0.1:8001/", CONSOLE, "<title>"),
     (["tables", "show tables", "show collections", r"'\dt'", ".tables", "dbsize"], "'coracle list' lists",

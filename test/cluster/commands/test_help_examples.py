@@ -195,6 +195,7 @@ STORIES: dict[str, tuple[Callable[[Session], None], list[Result]]] = {
         Result("SQLite format 3", then="head -c 15 shop.db"),
         Result("CREATE TABLE.*ada@example.org", then="cat shop.sql"),
     ]),
+    "sql": (shop, [Result(r"2026-05 +\d+"), Result("Ben"), Result('"OAR-1",40', then="cat stock.csv")]),
     "csv": (files, [Result('"name":"Ivy"'), Result('{"id":"OAR-1",.*"euros":13.75}')]),
     "drop": (shop, [
         Result("count=0", then=count("orders")),

@@ -257,6 +257,14 @@ def test_export(coracle):
     database.close()
 
 
+def test_sql(coracle):
+    coracle.set_schema(SCHEMA)
+    found = coracle("sql", f'SELECT text, deep, "_*_name" AS n FROM {coracle.collection}')
+    assert found == f'{{"text":{TEXT},"deep":{DEEP},"n":1}}\n'
+    for field in "big", "huge":
+        assert "more digits than SQLite keeps" in coracle("sql", f"SELECT {field} FROM {coracle.collection}", status=2)
+
+
 def test_drop(coracle):
     coracle.set_schema(SCHEMA)
     coracle("drop", coracle.collection, "--declarations", "--yes")

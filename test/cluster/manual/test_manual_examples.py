@@ -24,6 +24,7 @@ PAGES = {
     "queries.md": 19,
     "relations.md": 5,
     "reports.md": 12,
+    "sql.md": 7,
     "search.md": 8,
     "changes.md": 5,
     "tables.md": 27,

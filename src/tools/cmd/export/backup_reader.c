@@ -6,6 +6,7 @@
 #include "filter/query.h"
 #include "schema/completion.h"
 #include "store/counters.h"
+#include "terminal/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,12 +14,15 @@
 
 enum { READ_BYTES = 256 * 1024, LINE_BYTES_MAX = 2 * API_DOCUMENT_BYTES_LIMIT + BACKUP_FRAME_BYTES_MAX };
 
+enum { RESTARTS_MAX = 3 }; /* of a backup that had begun; each gets a new --timeout */
+
 struct backup_reader {
   struct export_plan *plan;
   struct backup_text text;
   struct bytes line;          /* the start of a line that continues in the next piece */
   struct bytes decoded;       /* the value of a line that has it as a string */
   struct bytes id;            /* of the current document */
+  struct bytes skipped;       /* the last collection that was not chosen */
   const char *bad_line;       /* what is wrong with the last line, as the rest of a sentence; or NULL */
   bool has_stopped;           /* the rest of the input cannot help */
   struct export_table *table; /* of the last line */
@@ -125,10 +129,15 @@ static const char *take_counter(struct export_table *table, const struct backup_
   return NULL;
 }
 
-static bool is_chosen(const struct export_plan *plan, struct slice collection) {
+static bool is_chosen(struct backup_reader *reader, struct slice collection) {
+  const struct export_plan *plan = reader->plan;
   if (plan->chosen == NULL) return true;
+  if (slice_equal(slice_of_bytes(&reader->skipped), collection)) return false;
   for (struct slice list = slice_of(plan->chosen), name; query_next_item(&list, &name);)
-    if (slice_equal(name, collection)) return true;
+    if (plan->is_for_query ? slice_equal_caseless(name, collection) : slice_equal(name, collection))
+      return true;
+  reader->skipped.n = 0;
+  bytes_append_slice(&reader->skipped, collection);
   return false;
 }
 
@@ -137,7 +146,7 @@ static const char *take_parsed_line(struct backup_reader *reader, const struct b
   if (line->kind == BACKUP_TOKEN || line->kind == BACKUP_PART) return NULL;
   if (line->kind == BACKUP_UNKNOWN || line->kind == BACKUP_FIRST) return DAMAGED;
   if (reader->table == NULL || !slice_equal(slice_of_bytes(&reader->table->collection), line->collection)) {
-    if (collection_is_hidden(line->collection) || !is_chosen(plan, line->collection)) return NULL;
+    if (collection_is_hidden(line->collection) || !is_chosen(reader, line->collection)) return NULL;
     if (!collection_name_is_valid(line->collection)) return DAMAGED;
     /* A counter outlives its table, and is no reason to make one. It follows the table's schema. */
     if (line->kind == BACKUP_COUNTER) return take_counter(export_find_table(plan, line->collection), line);
@@ -208,6 +217,7 @@ static void close_reader(struct backup_reader *reader) {
   bytes_close(&reader->line);
   bytes_close(&reader->decoded);
   bytes_close(&reader->id);
+  bytes_close(&reader->skipped);
   schema_validator_free(reader->validator);
 }
 
@@ -265,7 +275,9 @@ bool export_read_file(struct export_plan *plan, const char *name) {
   return check_backup(&reader, is_input ? "standard input" : name);
 }
 
-bool export_read_cluster(struct export_plan *plan, long timeout_ms, bool *has_begun, bool *is_final) {
+/* Makes one attempt, and returns true if the whole backup has come. Otherwise *is_final says that another
+ * attempt cannot help, and *has_begun that the plan is spoilt by a part of the backup. */
+static bool request_backup(struct export_plan *plan, long timeout_ms, bool *has_begun, bool *is_final) {
   struct client *client = plan->client;
   struct backup_reader reader = {.plan = plan};
   const struct http_client_stream stream = {
@@ -282,4 +294,34 @@ bool export_read_cluster(struct export_plan *plan, long timeout_ms, bool *has_be
   close_reader(&reader);
   *has_begun = reader.text.bytes > 0;
   return *is_final && check_backup(&reader, client->current);
+}
+
+/* Another node would continue at a later moment, so a backup that breaks off starts again. */
+enum outcome export_read_cluster(struct export_plan *plan, const struct document_options *options) {
+  const uint64_t timeout_ms = options->timeout_ms;
+  const long attempt_ms = (long)smaller_of((uint64_t)scan_attempt_ms(options), timeout_ms);
+  struct retry retry = {.until_ms = clock_now_ms() + timeout_ms};
+  enum outcome outcome;
+  size_t restarts_n = 0;
+  do {
+    bool has_begun, is_final;
+    if (request_backup(plan, attempt_ms, &has_begun, &is_final)) return OUTCOME_DONE;
+    if (is_final) return OUTCOME_FAILED;
+    if (!has_begun) continue;
+    if (restarts_n++ == RESTARTS_MAX) return OUTCOME_UNAVAILABLE;
+    export_plan_restart(plan);
+    retry = (struct retry){.until_ms = clock_now_ms() + timeout_ms};
+  } while (retry_after_failure(plan->client, &retry, &outcome));
+  return outcome;
+}
+
+enum outcome export_require_permission(struct export_plan *plan, const struct document_options *options,
+                                       struct slice name) {
+  if (!plan->is_partial || export_find_table(plan, name) != NULL) return OUTCOME_DONE;
+  char *collection = memory_strndup(name.at, name.n);
+  const struct document_options whole = {.arguments = {.at = {collection}, .n = 1},
+                                         .timeout_ms = options->timeout_ms};
+  const enum outcome outcome = request_count(plan->client, &whole, &(uint64_t){0});
+  free(collection);
+  return outcome;
 }

@@ -38,7 +38,9 @@ static enum column_type type_of_values(const struct export_plan *plan, const str
   if (kinds == (KIND_NUMBER | KIND_TEXT) && plan->target == TARGET_SQLITE && !seen->has_rounded)
     return COLUMN_MIXED;
   if (kinds != KIND_NUMBER) return COLUMN_JSON;
-  if (!seen->has_non_integer && (declared == 0 || field->declared.is_integer)) return COLUMN_INTEGER;
+  /* A query's division must not depend on today's values, so there they make integers only to stay exact. */
+  const bool follows_values = plan->is_for_query ? seen->has_non_double : declared == 0;
+  if (!seen->has_non_integer && (follows_values || field->declared.is_integer)) return COLUMN_INTEGER;
   return seen->has_non_double ? COLUMN_DECIMAL : COLUMN_DOUBLE;
 }
 
@@ -128,7 +130,7 @@ bool export_choose_columns(struct export_plan *plan, struct export_table *table)
   for (size_t i = 0; i < table->fields.n; i++) {
     struct export_field *field = table->fields.at[i];
     const bool is_common = field->values.documents_n * COMMON_FIELD_ONE_IN >= table->rows_n;
-    const bool is_wanted = field->is_listed || field->is_key || is_common;
+    const bool is_wanted = field->is_listed || field->is_key || field->is_named || is_common;
     if (is_wanted || field == id) choose_type(plan, table, field);
     if (field == id) {
       if (id->is_listed) add_column(table, id);

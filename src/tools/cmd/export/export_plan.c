@@ -4,12 +4,34 @@
 #include <sodium.h>
 #include <stdio.h>
 
+/* The file's disk is the better place for the spool, since /tmp is often in memory. */
+static char *choose_folder(const char *file) {
+  const char *folder = getenv("TMPDIR");
+  if (file != NULL) {
+    const char *slash = strrchr(file, '/');
+    if (slash != NULL) return memory_strndup(file, (size_t)(slash + 1 - file));
+    folder = ".";
+  }
+  if (folder == NULL || folder[0] == '\0') folder = "/tmp";
+  return memory_strndup(folder, strlen(folder));
+}
+
 void export_plan_open(struct export_plan *plan, struct client *client, enum export_target target,
-                      const char *chosen, const char *folder) {
+                      const char *chosen, const char *file) {
   *plan = (struct export_plan){
       .client = client, .target = target, .chosen = chosen, .references = reference_set_new()};
   randombytes_buf(plan->seed, sizeof plan->seed);
-  spool_open(&plan->spool, folder);
+  plan->file = file;
+  plan->folder = choose_folder(file);
+  spool_open(&plan->spool, plan->folder);
+}
+
+bool export_check_spool(const struct export_plan *plan) {
+  if (plan->spool.error == 0) return true;
+  return client_fail(plan->client, "cannot keep a temporary copy of the documents in %s: %s. %s",
+                     plan->folder, strerror(plan->spool.error),
+                     plan->file != NULL ? "Free some space, or put the file on another disk"
+                                        : "Set TMPDIR to another folder");
 }
 
 uint64_t export_hash(const struct export_plan *plan, struct slice text) {
@@ -128,5 +150,13 @@ void export_plan_close(struct export_plan *plan) {
   close_notes(&plan->left_behind);
   close_notes(&plan->advice);
   spool_close(&plan->spool);
+  free(plan->folder);
   bytes_close(&plan->scratch);
+}
+
+void export_plan_restart(struct export_plan *plan) {
+  const struct export_plan old = *plan;
+  export_plan_close(plan);
+  export_plan_open(plan, old.client, old.target, old.chosen, old.file);
+  plan->is_for_query = old.is_for_query;
 }

@@ -10,13 +10,15 @@
  *
  * The rows decide: the plan has nothing that they would break. So sqlite_file.c and psql_script.c begin only
  * when no value can stop them. While they write, conversions.c sees what becomes of the values, for the
- * report. A function that returns false has left a message in client->error. */
+ * report. A function that returns false has left a message in client->error.
+ *
+ * `coracle sql` makes such a plan too, and writes its own tables (cmd/sql/copy.h). */
 #ifndef CORACLE_CMD_EXPORT_EXPORT_PLAN_H
 #define CORACLE_CMD_EXPORT_EXPORT_PLAN_H
 
 #include "base/hash_table.h"
-#include "client/retry.h"
 #include "cmd/export/spool.h"
+#include "requests/command.h"
 #include "schema/field_summary.h"
 #include "store/field_index.h"
 #include "store/references.h"
@@ -81,6 +83,10 @@ struct export_field {
   bool defaults_to_now, has_microseconds;
   struct bytes old_name; /* from before an import (cmd/sql_name.h); empty: none */
 
+  /* From the statement of `coracle sql`. */
+  bool is_named; /* it has this word, so even a rare field gets a column */
+  bool is_read;
+
   /* Of its column. */
   bool is_column; /* otherwise the values are in the table's other_fields */
   size_t position;
@@ -123,6 +129,7 @@ struct export_table {
   uint64_t last_id; /* serial ids continue after it */
   ARRAY_OF(struct declared_index) declared_indexes;
 
+  bool is_read; /* by the statement of `coracle sql` */
   struct bytes sql_name;
   ARRAY_OF(struct export_field *) columns;
   struct bytes id_alias;            /* the name of a generated column that repeats the id; empty: none */
@@ -138,6 +145,9 @@ struct export_plan {
   struct client *client;
   enum export_target target;
   const char *chosen; /* the names of the collections, with commas; NULL: all */
+  bool is_for_query;  /* of `coracle sql`; `chosen` then ignores case */
+  const char *file;   /* the output, or NULL; not owned */
+  char *folder;       /* of the spool; owned */
   uint8_t seed[JSON_SEED_BYTES];
   struct spool spool;
   struct progress progress;
@@ -157,10 +167,14 @@ struct export_plan {
 
 /* ---- export_plan.c ---- */
 
-/* The spool is in that folder. The caller checks spool.error. */
+/* The spool is beside that file, or in TMPDIR if the file is NULL. The caller checks spool.error. */
 void export_plan_open(struct export_plan *, struct client *, enum export_target, const char *chosen,
-                      const char *folder);
+                      const char *file);
 void export_plan_close(struct export_plan *);
+/* Forgets all that was read. */
+void export_plan_restart(struct export_plan *);
+/* Returns false after an error of the spool. */
+bool export_check_spool(const struct export_plan *);
 uint64_t export_hash(const struct export_plan *, struct slice);
 
 /* The first function of each pair returns NULL if there is none, and the second adds one. */
@@ -180,9 +194,12 @@ __attribute__((format(printf, 3, 4))) void export_note(struct export_notes *, co
 
 /* Reads a file, or standard input for "-". */
 bool export_read_file(struct export_plan *, const char *name);
-/* Makes one attempt, and returns true if the whole backup has come. Otherwise *is_final says that another
- * attempt cannot help, and *has_begun that the plan is spoilt by a part of the backup. */
-bool export_read_cluster(struct export_plan *, long timeout_ms, bool *has_begun, bool *is_final);
+/* Reads a backup from the cluster, and retries for the options' --timeout. */
+enum outcome export_read_cluster(struct export_plan *, const struct document_options *);
+/* A node leaves out the collections that the token may not read. This asks it whether a missing collection is
+ * one of those, and fails if so. */
+enum outcome export_require_permission(struct export_plan *, const struct document_options *,
+                                       struct slice name);
 
 /* Adds the fields that the table's schema lists. `json` is the schema's text. */
 void export_read_schema(struct export_plan *, struct export_table *, struct slice json);
@@ -195,7 +212,8 @@ void export_mark_keys(struct export_plan *, struct export_table *);
 /* Returns the kinds that the schema allows, or none if it allows all. Each string counts as text. */
 unsigned export_declared_kinds(const struct export_field *);
 bool export_choose_columns(struct export_plan *, struct export_table *);
-/* All tables have their columns. */
+/* All tables have their columns. The keys are the references and the indexes. */
+void export_choose_references(struct export_plan *);
 void export_choose_keys(struct export_plan *);
 /* Appends the SQL that follows the parent's name and key in a foreign key. */
 void export_append_reference_rules(const struct export_field *column, struct bytes *sql);
@@ -204,6 +222,8 @@ void export_choose_names(struct export_plan *);
 /* The file is empty, and open for reading too. */
 bool export_write_sqlite(struct export_plan *, int fd);
 bool export_write_script(struct export_plan *, int fd);
+/* Appends `before`, and then the name in SQLite's quotes. */
+void export_append_name(struct bytes *sql, const char *before, const struct bytes *name);
 
 /* ---- Rows and values: field_values.c ---- */
 

@@ -5,20 +5,16 @@
 #include "cmd/sqlite/library.h"
 #include "cmd/whole_file.h"
 #include "filter/query.h"
-#include "terminal/clock.h"
 
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-enum { RESTARTS_MAX = 3 }; /* of a backup that had begun; each gets a new --timeout */
 
 struct sql_export {
   struct client *client;
   const struct document_options *options;
   enum export_target target;
   const char *file; /* NULL: standard output */
-  char *folder;     /* of the spool; owned */
   struct export_plan plan;
 };
 
@@ -52,68 +48,15 @@ static bool check_not_the_backup(const struct sql_export *e) {
   return client_fail_on_file(e->client, e->file, "is the backup itself; choose another name", 0);
 }
 
-/* The file's disk is the better place for the spool, since /tmp is often in memory. */
-static char *choose_folder(const char *file) {
-  const char *folder = getenv("TMPDIR");
-  if (file != NULL) {
-    const char *slash = strrchr(file, '/');
-    if (slash != NULL) return memory_strndup(file, (size_t)(slash + 1 - file));
-    folder = ".";
-  }
-  if (folder == NULL || folder[0] == '\0') folder = "/tmp";
-  return memory_strndup(folder, strlen(folder));
-}
-
 /* ---- The plan ---- */
 
-static void open_plan(struct sql_export *e) {
-  const struct document_options *options = e->options;
-  const char *chosen = options->arguments.n > 0 ? options->arguments.at[0] : options->tables;
-  export_plan_open(&e->plan, e->client, e->target, chosen, e->folder);
-}
-
-static bool check_spool(const struct sql_export *e) {
-  if (e->plan.spool.error == 0) return true;
-  return client_fail(e->client, "cannot keep a temporary copy of the documents in %s: %s. %s", e->folder,
-                     strerror(e->plan.spool.error),
-                     e->file != NULL ? "Free some space, or put the file on another disk"
-                                     : "Set TMPDIR to another folder");
-}
-
-/* Another node would continue at a later moment, so a backup that breaks off starts again. */
-static enum outcome read_cluster(struct sql_export *e) {
-  const uint64_t timeout_ms = e->options->timeout_ms;
-  const long attempt_ms = (long)smaller_of((uint64_t)scan_attempt_ms(e->options), timeout_ms);
-  struct retry retry = {.until_ms = clock_now_ms() + timeout_ms};
-  enum outcome outcome;
-  size_t restarts_n = 0;
-  do {
-    bool has_begun, is_final;
-    if (export_read_cluster(&e->plan, attempt_ms, &has_begun, &is_final)) return OUTCOME_DONE;
-    if (is_final) return OUTCOME_FAILED;
-    if (!has_begun) continue;
-    if (restarts_n++ == RESTARTS_MAX) return OUTCOME_UNAVAILABLE;
-    export_plan_close(&e->plan);
-    open_plan(e);
-    retry = (struct retry){.until_ms = clock_now_ms() + timeout_ms};
-  } while (retry_after_failure(e->client, &retry, &outcome));
-  return outcome;
-}
-
-/* A node leaves out the collections that the token may not read. --allow-empty must not take one of those for
- * an empty collection, so a count asks the node. */
+/* --allow-empty must not take a collection that the token may not read for an empty one. */
 static enum outcome require_permissions(struct sql_export *e) {
-  if (!e->plan.is_partial || e->plan.chosen == NULL || e->options->backup != NULL) return OUTCOME_DONE;
+  if (e->plan.chosen == NULL || e->options->backup != NULL) return OUTCOME_DONE;
   enum outcome outcome = OUTCOME_DONE;
   for (struct slice list = slice_of(e->plan.chosen), name;
-       outcome == OUTCOME_DONE && query_next_item(&list, &name);) {
-    if (export_find_table(&e->plan, name) != NULL) continue;
-    char *collection = memory_strndup(name.at, name.n);
-    const struct document_options whole = {.arguments = {.at = {collection}, .n = 1},
-                                           .timeout_ms = e->options->timeout_ms};
-    outcome = request_count(e->client, &whole, &(uint64_t){0});
-    free(collection);
-  }
+       outcome == OUTCOME_DONE && query_next_item(&list, &name);)
+    outcome = export_require_permission(&e->plan, e->options, name);
   return outcome;
 }
 
@@ -158,18 +101,18 @@ static bool complete_plan(struct export_plan *plan) {
 }
 
 static enum outcome make_plan(struct sql_export *e) {
-  if (!check_spool(e)) return OUTCOME_FAILED;
+  if (!export_check_spool(&e->plan)) return OUTCOME_FAILED;
   enum outcome outcome;
   if (e->options->backup == NULL)
-    outcome = read_cluster(e);
+    outcome = export_read_cluster(&e->plan, e->options);
   else
     outcome = export_read_file(&e->plan, e->options->backup) ? OUTCOME_DONE : OUTCOME_FAILED;
   /* A full spool stops the reading, so its error replaces that of a truncated backup. */
-  if (!check_spool(e)) return OUTCOME_FAILED;
+  if (!export_check_spool(&e->plan)) return OUTCOME_FAILED;
   if (outcome == OUTCOME_DONE) outcome = require_permissions(e);
   if (outcome != OUTCOME_DONE) return outcome;
   if (!check_collections(e)) return OUTCOME_MISSING;
-  return complete_plan(&e->plan) && check_spool(e) ? OUTCOME_DONE : OUTCOME_FAILED;
+  return complete_plan(&e->plan) && export_check_spool(&e->plan) ? OUTCOME_DONE : OUTCOME_FAILED;
 }
 
 /* ---- The report ---- */
@@ -238,7 +181,7 @@ static bool write_output(struct sql_export *e, const struct whole_file *file) {
   else
     is_written = export_write_script(&e->plan, e->file != NULL ? file->fd : STDOUT_FILENO);
   progress_end(&e->plan.progress);
-  return is_written && check_spool(e);
+  return is_written && export_check_spool(&e->plan);
 }
 
 enum outcome sql_export(struct client *client, const struct document_options *options,
@@ -258,8 +201,8 @@ enum outcome sql_export(struct client *client, const struct document_options *op
     return OUTCOME_FAILED;
 
   signal(SIGXFSZ, SIG_IGN); /* a limit on the size of files must not leave the temporary one behind */
-  e.folder = choose_folder(e.file);
-  open_plan(&e);
+  const char *chosen = options->arguments.n > 0 ? options->arguments.at[0] : options->tables;
+  export_plan_open(&e.plan, client, e.target, chosen, e.file);
   enum outcome outcome = make_plan(&e);
   if (outcome == OUTCOME_DONE && !write_output(&e, &file)) outcome = OUTCOME_FAILED;
   if (outcome == OUTCOME_DONE && e.file != NULL && !whole_file_keep(client, &file)) outcome = OUTCOME_FAILED;
@@ -270,6 +213,5 @@ enum outcome sql_export(struct client *client, const struct document_options *op
                 client->error);
   whole_file_drop(&file);
   export_plan_close(&e.plan);
-  free(e.folder);
   return outcome;
 }

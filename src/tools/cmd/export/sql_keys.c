@@ -181,6 +181,8 @@ static void choose_references_to(struct export_plan *plan, struct export_table *
   for (size_t i = 0; i < references.n; i++) {
     struct child child = {references.at[i], export_find_table(plan, references.at[i]->collection), NULL, 0};
     child.column = field_of_reference(plan, child.table, child.reference);
+    /* A query needs no constraint, but only the parent's type. That spares most of them a pass. */
+    if (plan->is_for_query && child.column != NULL && child.column->type == parent->id->type) continue;
     if (child.column != NULL && child.column->is_column)
       *ARRAY_PUSH(children) = child;
     else
@@ -202,6 +204,11 @@ static void leave_references_without_parent(struct export_plan *plan) {
     if (export_find_table(plan, all.at[i]->to) == NULL)
       leave_reference(plan, &child, "that collection is not in the export");
   }
+}
+
+void export_choose_references(struct export_plan *plan) {
+  leave_references_without_parent(plan);
+  for (size_t i = 0; i < plan->tables.n; i++) choose_references_to(plan, plan->tables.at[i]);
 }
 
 void export_append_reference_rules(const struct export_field *column, struct bytes *sql) {
@@ -341,9 +348,7 @@ static void add_plain_indexes(struct export_table *table) {
 }
 
 void export_choose_keys(struct export_plan *plan) {
-  /* The references come first, since they change the types of columns. */
-  leave_references_without_parent(plan);
-  for (size_t i = 0; i < plan->tables.n; i++) choose_references_to(plan, plan->tables.at[i]);
+  export_choose_references(plan); /* they come first, since they change the types of columns */
   for (size_t i = 0; i < plan->tables.n; i++) {
     struct export_table *table = plan->tables.at[i];
     for (size_t j = 0; j < table->declared_indexes.n; j++)

@@ -48,7 +48,7 @@ static void append_quoted(struct bytes *sql, char quote, struct slice text) {
   bytes_append(sql, &quote, 1);
 }
 
-static void append_name(struct bytes *sql, const char *before, const struct bytes *name) {
+void export_append_name(struct bytes *sql, const char *before, const struct bytes *name) {
   bytes_append_string(sql, before);
   append_quoted(sql, '"', slice_of_bytes(name));
 }
@@ -94,10 +94,10 @@ static void append_default(struct sqlite_writer *writer, const struct export_fie
 
 static bool create_table(struct sqlite_writer *writer, const struct export_table *table) {
   struct bytes *sql = &writer->sql;
-  append_name(sql, "CREATE TABLE ", &table->sql_name);
+  export_append_name(sql, "CREATE TABLE ", &table->sql_name);
   for (size_t i = 0; i < table->columns.n; i++) {
     const struct export_field *column = table->columns.at[i];
-    append_name(sql, i == 0 ? " (\n  " : ",\n  ", &column->sql_name);
+    export_append_name(sql, i == 0 ? " (\n  " : ",\n  ", &column->sql_name);
     bytes_append_string(sql, TYPES[column->type]);
     if (column->is_not_null) bytes_append_string(sql, " NOT NULL");
     if (column == table->id)
@@ -108,14 +108,14 @@ static bool create_table(struct sqlite_writer *writer, const struct export_table
     else if (column->default_json.n > 0)
       append_default(writer, column);
     if (column->parent == NULL) continue;
-    append_name(sql, " REFERENCES ", &column->parent->sql_name);
-    append_name(sql, " (", &column->parent->id->sql_name);
+    export_append_name(sql, " REFERENCES ", &column->parent->sql_name);
+    export_append_name(sql, " (", &column->parent->id->sql_name);
     bytes_append_string(sql, ")");
     export_append_reference_rules(column, sql);
   }
   if (table->id_alias.n > 0) {
     /* The import knows this very text. The index serves the old SQL's joins. */
-    append_name(sql, ",\n  ", &table->id_alias);
+    export_append_name(sql, ",\n  ", &table->id_alias);
     bytes_printf(sql, "%s GENERATED ALWAYS AS (\"id\") VIRTUAL UNIQUE", TYPES[table->id->type]);
   }
   bytes_append_string(sql, "\n);");
@@ -132,10 +132,10 @@ static bool create_indexes(struct sqlite_writer *writer, const struct export_tab
   struct bytes *sql = &writer->sql;
   for (size_t i = 0; i < table->indexes.n; i++) {
     const struct export_index *index = &table->indexes.at[i];
-    append_name(sql, index->is_unique ? "CREATE UNIQUE INDEX " : "CREATE INDEX ", &index->sql_name);
-    append_name(sql, " ON ", &table->sql_name);
+    export_append_name(sql, index->is_unique ? "CREATE UNIQUE INDEX " : "CREATE INDEX ", &index->sql_name);
+    export_append_name(sql, " ON ", &table->sql_name);
     for (size_t j = 0; j < index->columns_n; j++) {
-      append_name(sql, j == 0 ? " (" : ", ", &index->columns[j]->sql_name);
+      export_append_name(sql, j == 0 ? " (" : ", ", &index->columns[j]->sql_name);
       if (index->is_caseless && export_holds_text(index->columns[j]))
         bytes_append_string(sql, " COLLATE NOCASE");
     }
@@ -170,7 +170,7 @@ static int bind_value(struct sqlite_writer *writer, sqlite3_stmt *insert, const 
 static bool insert_rows(struct sqlite_writer *writer, struct export_table *table) {
   enum { ROWS_PER_PROGRESS = 256 };
   sqlite3_stmt *insert = NULL;
-  append_name(&writer->sql, "INSERT INTO ", &table->sql_name);
+  export_append_name(&writer->sql, "INSERT INTO ", &table->sql_name);
   for (size_t i = 0; i < table->columns.n; i++)
     bytes_append_string(&writer->sql, i == 0 ? " VALUES (?" : ", ?");
   bytes_append_string(&writer->sql, ")");

@@ -1,6 +1,7 @@
 #include "cmd/export/sqlite_vfs.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
@@ -84,6 +85,16 @@ static int use_default(sqlite3_file *file) {
 
 /* ---- The file system ---- */
 
+/* SQLite creates the file, and then removes its name. No signal may end the command in between. */
+static int open_temporary_file(sqlite3_file *file, int flags, int *actual_flags) {
+  sigset_t all, before;
+  sigfillset(&all);
+  sigprocmask(SIG_BLOCK, &all, &before);
+  const int result = system_vfs->xOpen(system_vfs, NULL, file, flags, actual_flags);
+  sigprocmask(SIG_SETMASK, &before, NULL);
+  return result;
+}
+
 static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags, int *actual_flags) {
   static const sqlite3_io_methods methods = {.iVersion = 1,
                                              .xClose = leave_open,
@@ -99,7 +110,7 @@ static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int
                                              .xSectorSize = use_default,
                                              .xDeviceCharacteristics = use_default};
   (void)vfs;
-  if (name == NULL) return system_vfs->xOpen(system_vfs, name, file, flags, actual_flags);
+  if (name == NULL) return open_temporary_file(file, flags, actual_flags);
 
   /* Any other file with a name would be a journal. */
   file->pMethods = flags & SQLITE_OPEN_MAIN_DB ? &methods : NULL;

@@ -11,7 +11,10 @@
   X(collation_needed) X(create_collation) X(vfs_find) X(vfs_register) \
   X(errmsg) X(extended_errcode) X(finalize) X(free) X(libversion_number) X(open_v2) X(prepare_v2) \
   X(result_text) X(step) X(value_blob) X(value_bytes) X(value_double) X(value_dup) \
-  X(value_free) X(value_int64) X(value_numeric_type) X(value_pointer) X(value_text) X(value_type) X(vmprintf)
+  X(value_free) X(value_int64) X(value_numeric_type) X(value_pointer) X(value_text) X(value_type) X(vmprintf) \
+  X(aggregate_context) X(bind_parameter_count) X(bind_parameter_name) X(column_count) X(column_decltype) \
+  X(column_name) X(create_window_function) X(db_config) X(result_double) X(result_error) X(result_int64) \
+  X(set_authorizer) X(strlike) X(test_control)
 /* clang-format on */
 
 struct sqlite_functions {

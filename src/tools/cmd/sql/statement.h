@@ -1,0 +1,36 @@
+/* The text of a statement for `coracle sql`, and its parameters. Only SQLite parses it. This file looks at
+ * single tokens: for the words that may name a collection, and for the few forms that SQLite would take in
+ * another sense than other databases do. A function that returns false has left a message in client->error.
+ */
+#ifndef CORACLE_CMD_SQL_STATEMENT_H
+#define CORACLE_CMD_SQL_STATEMENT_H
+
+#include "base/array.h"
+#include "client/client.h"
+#include "cmd/sqlite/library.h"
+
+struct sql_statement {
+  struct client *client;
+  const char *text;                          /* not owned */
+  const struct option_arguments *parameters; /* each is NAME=VALUE; not owned */
+
+  /* The rest is set by statement_scan(). */
+  ARRAY_OF(char *) words;   /* keywords and names, without their quotes; owned */
+  struct bytes collections; /* the words that a collection could have as its name, with commas */
+  struct bytes collated;    /* the text to run, in which each time has the collation of functions.h */
+  bool divides;
+  bool quotes_boolean; /* as in paid = 'true' */
+};
+
+/* Returns false unless the text is one query. */
+bool statement_scan(struct sql_statement *);
+void statement_close(struct sql_statement *);
+
+/* The first function ignores case. */
+bool statement_has_word(const struct sql_statement *, struct slice);
+bool statement_has_exact_word(const struct sql_statement *, struct slice);
+
+/* Returns false unless each parameter has one value, and each value a parameter. */
+bool statement_bind(const struct sql_statement *, sqlite3_stmt *);
+
+#endif
