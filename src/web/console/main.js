@@ -51,7 +51,7 @@ function newList(name, { CollectionView, Editor, openExport, openImport }) {
   return new CollectionView(name, {
     create: () => edit(new Editor(name, undefined)),
     import: () => openImport(name),
-    export: () => list && openExport(name, list.exported()),
+    export: () => list && openExport(list.fields, list.exported()),
     showCurl,
   });
 }

@@ -5,17 +5,26 @@ import { curl } from '../shared/curl.js';
 import { make } from '../shared/dom.js';
 import { here } from '../shared/nodes.js';
 import { tell } from '../shared/notices.js';
+import { ask } from '../shared/request.js';
 import { may, rights } from '../shared/rights.js';
 import { fetched, NDJSON, save } from '../transfer/transfer.js';
 import { sizeOf, counted } from '../shared/written.js';
 
 const LINE_BYTES = 1024; // more than the first and the last line of a backup have
+const UNRECORDED = ' The cluster could not record it as its last backup.';
 
 /** The date and time are in UTC, such as coracle-2026-12-26-170312.ndjson. @param {boolean} isPartial */
 function fileName(isPartial) {
   const time = new Date().toISOString().slice(0, 19).replaceAll(':', '').replace('T', '-');
   return `coracle-${isPartial ? 'partial-' : ''}${time}.ndjson`;
 }
+
+/** Makes a backup count as the last one. Returns whether a node has taken that. @param {number} began */
+const confirmBackup = (began) =>
+  ask(`/v1/cluster/backups?age_ms=${Math.max(0, Date.now() - began)}`, { method: 'POST', isQuiet: true }).then(
+    () => true,
+    () => false,
+  );
 
 export function openBackup() {
   const { name, collections } = rights();
@@ -26,7 +35,9 @@ export function openBackup() {
 
   /** @param {ActionDialog} dialog */
   const act = async (dialog) => {
-    const backup = await fetched(path(), NDJSON, dialog.closing.signal, (text) => dialog.say(text));
+    // A node would count the backup once it has sent it, although it may never arrive.
+    const [began, headers] = [Date.now(), { Prefer: 'confirm-later' }];
+    const backup = await fetched(path(), NDJSON, dialog.closing.signal, (text) => dialog.say(text), headers);
     // A proxy may end a response properly that the node has broken off.
     const end = /\n\{"end":true,"documents":(\d+).*\n?$/.exec(await backup.slice(-LINE_BYTES).text());
     if (!end) throw new Error('The backup was cut short, so nothing was saved. Try again.');
@@ -34,7 +45,9 @@ export function openBackup() {
     const file = fileName(isPartial);
     save(backup, file);
     dialog.close();
-    tell(`Saving ${file}: ${counted(Number(end[1]), 'document')}, ${sizeOf(backup.size)}.`);
+    const news = `Saving ${file}: ${counted(Number(end[1]), 'document')}, ${sizeOf(backup.size)}.`;
+    tell(news);
+    if (!isPartial && !(await confirmBackup(began))) tell(news + UNRECORDED);
   };
   const noTokens = 'If the backup lacks them, programs need new tokens in a new cluster.';
   new ActionDialog(collections ? 'Download a partial backup' : 'Download a backup', 'Download', { line, act }).open(

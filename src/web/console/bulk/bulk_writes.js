@@ -7,7 +7,8 @@
 //
 // Chosen rows, and edits such as an increment, go in transactions. Each write is conditional on a revision, and each
 // transaction has an idempotency key. So every document is changed once, whichever node dies. The matches of a ranked
-// search or of a parent's name go in transactions too, because a change by filter refuses `match` and `$has`.
+// search or of a condition on parents go in transactions too. A change by filter refuses `match`, and takes `$has` only
+// for some references.
 //
 // A node refuses a change whose filter selects too much, or whose patch fails on a match. But it checks each request by
 // itself, and cannot see the filter behind a transaction. So the console first asks for a dry run of all parts.
@@ -43,11 +44,18 @@ const TOO_LARGE = ['cascade_too_large', 'store_full', 'busy']; // a node that is
 /** The transactions here are only batches, so an undo need not keep them whole. */
 const PREFERENCES = { Prefer: 'return=minimal, change-kind=batch' };
 
+/** Returns the filter for the documents that an edit applies to, unless those are all. @param {Edit} edit
+ * @returns {Pairs} */
+function filtersOfEdit({ needs, needsValue }) {
+  if (!needs) return [];
+  return [needsValue ? [`${needs}:isNull`, 'false'] : [`${needs}:exists`, 'true']];
+}
+
 /** @param {string} collection @param {Pairs} filters @param {number | 'all'} limit @param {Edit} edit */
-function requestByFilter(collection, filters, limit, { json, seconds, needs, isInParts }) {
+function requestByFilter(collection, filters, limit, edit) {
+  const { json, seconds, isInParts } = edit;
   /** @type {Pairs} */
-  const query = [...filters, ['limit', String(limit)]];
-  if (needs) query.unshift([`${needs}:exists`, 'true']);
+  const query = [...filtersOfEdit(edit), ...filters, ['limit', String(limit)]];
   if (seconds) query.push(['expires_in', seconds]);
   if (isInParts) query.push(['atomic', 'false']);
   return { path: pathOf(collection) + queryText(query), method: json ? 'PATCH' : 'DELETE' };
@@ -83,7 +91,11 @@ export async function matchingIds(collection, filters, request) {
 }
 
 /** @param {Row[]} rows @param {Edit} edit */
-const concerned = (rows, { needs }) => rows.filter((row) => !needs || valueAt(row, needs));
+const concerned = (rows, { needs, needsValue }) =>
+  rows.filter((row) => {
+    const value = needs ? valueAt(row, needs) : undefined;
+    return !needs || (value !== undefined && !(needsValue && value.source === 'null'));
+  });
 
 /** @param {string} collection @param {Row[]} rows @param {Edit} edit
  * @param {Row[]} checked further rows that must be unchanged; their checks follow the writes */
@@ -210,7 +222,7 @@ export class Transactions {
     this.fieldsSince = fieldsSince;
     this.collection = collection;
     /** @type {Pairs | undefined} */
-    this.filters = filters && edit.needs ? [...filters, [`${edit.needs}:exists`, 'true']] : filters;
+    this.filters = filters && [...filters, ...filtersOfEdit(edit)];
     this.counted = new Set(ids);
     this.total = filters ? ids.length : rows.length;
     this.edit = edit;

@@ -33,7 +33,9 @@ function throwFailures(error) {
   if (!(error instanceof Problem) || !error.body.failures) return;
   const { failed, failures } = error.body;
   const reasons = failures.map((/** @type {any} */ { id, detail }) => `The document ${id}: ${detail}`);
-  throw new Error(`Nothing was changed, because the change does not fit ${documents(failed)}. ${reasons.join(' ')}`);
+  if (failed > reasons.length) reasons.push(`And ${written(failed - reasons.length)} more.`);
+  const heading = `Nothing was changed, because the change does not fit ${documents(failed)}.`;
+  throw new Error([heading, ...reasons].join('\n'));
 }
 
 export class ChangeDialog {

@@ -4,19 +4,43 @@ import { make, set } from '../shared/dom.js';
 import { looksLikeJson, stepsOf } from '../shared/fields.js';
 import { suggest } from '../grid/filters.js';
 import { compact, pointerTo, read } from '../shared/json.js';
+import { counted } from '../shared/written.js';
 
 const POSITION = /^(\d+|\*|-)$/; // in an array
+const DIGITS_MAX = 45; // to which a node rounds
+const CENT_DIGITS = 2;
 
 /** The words of each action, and the inputs that it needs. @type {Record<string, [string, ...string[]]>} */
 const ACTIONS = {
   set: ['Set a field', 'field', 'value'],
   remove: ['Remove a field', 'field'],
   increment: ['Add to a number', 'field', 'value'],
+  percentage: ['Change by a percentage', 'field', 'percent', 'digits'],
   include: ['Add to an array', 'field', 'value'],
   exclude: ['Remove from an array', 'field', 'value'],
   expire: ['Set the time to live', 'seconds'],
   patch: ['Apply a patch', 'patch'],
 };
+
+/** Returns the exact factor for a percentage, such as 1.075 for 7.5. @param {string} typed */
+function factorOf(typed) {
+  const [, whole, fraction = ''] = /^([+-]?\d{1,9})(?:\.(\d{1,9}))?\s*%?$/.exec(typed.trim()) ?? [];
+  if (!whole) throw new Error('Enter a percentage, such as 10 or -2.5.');
+  const places = fraction.length + 2;
+  const scaled = 10n ** BigInt(places) + BigInt(whole + fraction);
+  if (scaled < 0n) throw new Error('A number cannot fall by more than 100 percent.');
+  const digits = String(scaled).padStart(places + 1, '0');
+  return `${digits.slice(0, -places)}.${digits.slice(-places)}`.replace(/\.?0*$/, '');
+}
+
+/** Returns the decimal places that a field's numbers need. Whole numbers may be cents or round prices, so only the
+ * schema can tell that they have to stay whole. @param {Field | undefined} field */
+function usualDigits(field) {
+  if (field?.rules?.type === 'integer') return 0;
+  const places = Array.from(field?.values ?? [], (value) => /^-?\d+\.(\d+)$/.exec(value)?.[1].length ?? 0);
+  const seen = Math.max(0, ...places);
+  return seen > 0 ? Math.min(DIGITS_MAX, Math.max(CENT_DIGITS, seen)) : undefined;
+}
 
 export class PatchForm {
   /** @param {import('../shared/fields.js').Fields} fields */
@@ -29,11 +53,15 @@ export class PatchForm {
     this.field = make('input', { ...plain, list: 'patch-fields', autofocus: true });
     this.values = make('datalist', { id: 'patch-values' });
     this.value = make('input', { ...plain, list: 'patch-values' });
+    this.percent = make('input', { ...plain, placeholder: '10 or -2.5' });
+    this.digits = make('input', { ...plain, inputmode: 'numeric' });
     this.seconds = make('input', { ...plain, inputmode: 'numeric' });
     this.patch = make('textarea', { ...plain, rows: 5, placeholder: '{"status": "closed", "assignee": null}' });
     this.labels = {
       field: make('label', {}, 'Field', this.field),
       value: make('label', {}, 'Value', this.value),
+      percent: make('label', {}, 'Percent', this.percent),
+      digits: make('label', {}, 'Decimal places', this.digits),
       seconds: make('label', {}, 'Seconds from now', this.seconds),
       patch: make('label', { class: 'wide' }, 'Merge patch or JSON patch', this.patch),
     };
@@ -51,6 +79,7 @@ export class PatchForm {
   showInputs() {
     const [, ...needed] = ACTIONS[this.action.value];
     for (const [name, label] of Object.entries(this.labels)) set(label, { hidden: !needed.includes(name) });
+    set(this.digits, { placeholder: usualDigits(this.fields.known.get(this.path)) });
     if (document.activeElement === this.value) return;
     suggest(this.values, this.action.value === 'increment' ? [] : (this.fields.known.get(this.path)?.values ?? []));
   }
@@ -109,6 +138,7 @@ export class PatchForm {
       const words = `Removes ${name}. In a table, a field with a default gets that again.`;
       return { json, isRepeatable: true, words, pending: [`${path}:exists`, 'true'], needs: path };
     }
+    if (action === 'percentage') return this.readPercentage();
     const value = action === 'increment' ? this.readNumber() : this.readValue();
     const text = compact(value);
     const patch = (/** @type {string} */ op, rest = '') => `[${operation(op, `,"value":${text}${rest}`)}]`;
@@ -126,6 +156,25 @@ export class PatchForm {
         ? [`Adds ${text} to ${name}, unless it is there.`, 'notContains']
         : [`Removes ${text} from ${name}.`, 'contains'];
     return { json: patch(action), isRepeatable: true, words, pending: pending(operator) };
+  }
+
+  /** The node refuses to compute with null, so the edit leaves those documents out. @returns {Edit} */
+  readPercentage() {
+    const { path } = this;
+    const name = this.fields.nameOf(path);
+    const [factor, digits] = [factorOf(this.percent.value), this.readDigits()];
+    const value = `{"round":[{"times":[${JSON.stringify(path)},${factor}]},${digits}]}`;
+    const json = `[{"op":"compute","path":${JSON.stringify(pointerTo(stepsOf(path)))},"value":${value}}]`;
+    const words =
+      `Multiplies ${name} by ${factor}, and rounds it to ${counted(digits, 'decimal place')}. ` +
+      `Documents in which ${name} is null or missing stay as they are.`;
+    return { json, isRepeatable: false, words, needs: path, needsValue: true };
+  }
+
+  readDigits() {
+    const typed = this.digits.value.trim() || this.digits.placeholder;
+    if (/^\d+$/.test(typed) && Number(typed) <= DIGITS_MAX) return Number(typed);
+    throw new Error(`Enter the decimal places of the results, from 0 to ${DIGITS_MAX}. Prices usually have 2.`);
   }
 
   readNumber() {

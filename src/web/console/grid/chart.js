@@ -14,10 +14,10 @@ const COLUMNS_MIN = 12; // the axis has room for so many, so that a few columns 
 const withCommas = (decimal) => decimal.replace(/\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));
 
 /** The length of a bar needs no exact number. @param {Group} group */
-const sizeOf = ({ count, sum }) => Number(sum ?? count);
+const sizeOf = ({ count, sum, distinct }) => Number(sum ?? distinct ?? count);
 
 /** @param {Group} group */
-const amountOf = ({ count, sum }) => (sum === undefined ? written(count) : withCommas(sum));
+const amountOf = ({ count, sum, distinct }) => (sum === undefined ? written(distinct ?? count) : withCommas(sum));
 
 /** A string that looks like another value keeps its quotes. @param {Group} group */
 function nameOf({ value, name }) {
@@ -29,15 +29,15 @@ function nameOf({ value, name }) {
 
 /** @param {Group[]} groups @param {Grouping} grouping @param {Group | undefined} total
  * @param {(group: Group) => void} onChoice */
-export function tableOf(groups, { path, sum }, total, onChoice) {
+export function tableOf(groups, { path, sum, times, distinct }, total, onChoice) {
   const largest = Math.max(...groups.map((group) => Math.abs(sizeOf(group))));
   // Sums are padded to the same number of decimals, so that their points line up.
   const decimalsOf = (/** @type {Group | undefined} */ group) => group?.sum?.split('.')[1]?.length ?? 0;
   const decimals = Math.max(...[...groups, total].map(decimalsOf));
   const numbers = (/** @type {Group} */ group) => {
     const zeros = (decimalsOf(group) === 0 && decimals > 0 ? '.' : '') + '0'.repeat(decimals - decimalsOf(group));
-    const texts = [written(group.count), ...(sum ? [amountOf(group) + zeros] : [])];
-    return texts.map((text) => make('td', { class: 'number' }, text));
+    const texts = [written(group.count), distinct && written(group.distinct ?? 0), sum && amountOf(group) + zeros];
+    return texts.filter(Boolean).map((text) => make('td', { class: 'number' }, text));
   };
   const rows = groups.map((group) => {
     const name = nameOf(group);
@@ -50,8 +50,9 @@ export function tableOf(groups, { path, sum }, total, onChoice) {
     const attributes = canFilter(group) ? { class: 'filter', onclick: () => onChoice(group) } : {};
     return make('tr', attributes, head, ...numbers(group), make('td', { class: 'bar' }, bar));
   });
-  const titles = ['documents', ...(sum ? [`sum of ${labelOf(sum)}`] : [])];
-  const heads = titles.map((title) => make('th', { scope: 'col', class: 'number' }, title));
+  const summed = [sum, times].flatMap((factor) => (factor ? labelOf(factor) : [])).join(' × ');
+  const titles = ['documents', distinct && `distinct ${labelOf(distinct)}`, sum && `sum of ${summed}`];
+  const heads = titles.filter(Boolean).map((title) => make('th', { scope: 'col', class: 'number' }, title));
   const gap = () => make('td', { class: 'bar' });
   return make(
     'table',
@@ -72,7 +73,7 @@ function positionOf({ value }, characters) {
 /** A day without documents is a gap. The table has the same groups, for the keyboard and for screen readers.
  * @param {Group[]} groups the latest first @param {Grouping} grouping @param {(group: Group) => void} onChoice
  * @returns {HTMLElement | undefined} undefined if the groups are no days or months */
-export function timelineOf(groups, { characters, sum }, onChoice) {
+export function timelineOf(groups, { characters, sum, distinct }, onChoice) {
   const dated = groups.filter((group) => !Number.isNaN(positionOf(group, characters)));
   if (dated.length === 0) return undefined;
   const [latest, earliest] = [dated[0], dated[dated.length - 1]];
@@ -84,7 +85,8 @@ export function timelineOf(groups, { characters, sum }, onChoice) {
   const columns = dated.map((group) => {
     const x = positionOf(group, characters) - first;
     const [from, to] = [yOf(0), yOf(sizeOf(group))];
-    const text = `${nameOf(group)}: ${counted(group.count, 'document')}${sum ? `, sum ${amountOf(group)}` : ''}`;
+    const totals = [distinct && `${written(group.distinct ?? 0)} distinct`, sum && `sum ${amountOf(group)}`];
+    const text = `${nameOf(group)}: ${[counted(group.count, 'document'), ...totals].filter(Boolean).join(', ')}`;
     return draw(
       'g',
       { onclick: () => onChoice(group) },

@@ -1,6 +1,8 @@
 // A collection: its actions, its tabs, and its documents with their filters, pages and live changes.
 
-import { isByName } from '../relations/name_filters.js';
+import { isOnParent } from '../relations/name_filters.js';
+import { parentsChange } from '../relations/parent_fields.js';
+import { renewNames } from '../relations/parent_names.js';
 import { ActionBar } from './action_bar.js';
 import { Advice } from './advice.js';
 import { clusterId } from '../shared/cluster.js';
@@ -15,7 +17,7 @@ import { follow, publish } from '../shared/feed.js';
 import { Fields, itemsOf, unquoted } from '../shared/fields.js';
 import { Filters } from './filters.js';
 import { iconButton } from '../shared/icons.js';
-import { askRows, changedRow, count, filterFor, firstForFilter, ROWS } from '../shared/list.js';
+import { askRows, changedRow, count, filterFor, firstForFilter, ROWS, sortFor } from '../shared/list.js';
 import { Menu } from '../shared/menu.js';
 import { tell } from '../shared/notices.js';
 import { withCurrentNames } from './old_names.js';
@@ -67,6 +69,7 @@ export class CollectionView {
     this.route = { collection: name, query: [] };
     this.fields = new Fields(name);
     this.counter = new Refresher((signal) => this.recount(signal));
+    this.renamer = new Refresher((signal) => this.renewParents(signal));
 
     const goTo = (/** @type {Pairs} */ query, isSmall = false) => go({ collection: name, query }, isSmall);
     this.filters = new Filters(this.fields, goTo);
@@ -145,18 +148,19 @@ export class CollectionView {
     else this.waiting = { act, signal: this.loading.signal };
   }
 
-  get fieldList() {
-    return listOf(this.table.columns.filter((column) => column !== TTL));
+  get fieldColumns() {
+    return this.table.columns.filter((column) => column !== TTL);
   }
 
   /** @returns {ExportedView} */
   exported() {
-    const { query } = this.route;
+    const { loaded, route: { query } } = this;
     // An export sorts only so many documents, so a large one is in the order of numeric ids only on request.
-    const { page } = this;
-    const isAsSent = page && this.shown === rowsKey(query) && (page.order.isSmall || valueOf(page.query, 'join'));
-    const order = (isAsSent ? page.query : query).filter(([name]) => ['sort', 'collation', 'join'].includes(name));
-    return { filters: this.conditions, order, fields: this.fieldList, areChosen: Boolean(valueOf(query, 'columns')) };
+    const asked = valueOf(query, 'sort') ?? '';
+    const sort = loaded?.order.isSmall ? sortFor(asked, loaded.order) : asked;
+    const order = sorted([], sort, asked && valueOf(query, 'collation'));
+    const areChosen = Boolean(valueOf(query, 'columns'));
+    return { filters: this.conditions, order, columns: this.fieldColumns, areChosen };
   }
 
   /** Returns the request that lists what is shown, from /v1 on. The schema's tab has a curl line of its own. */
@@ -165,10 +169,10 @@ export class CollectionView {
     const { query } = this.route;
     const { columns } = this.table;
     const list = this.loaded?.query;
-    if (!list && query.some((pair) => isByName(conditionOf(pair)))) return '';
+    if (!list && query.some((pair) => isOnParent(conditionOf(pair), this.fields))) return '';
     let pairs = list ?? sorted(this.conditions, valueOf(query, 'sort'), valueOf(query, 'collation'));
     pairs = withValue(pairs, 'offset', valueOf(query, 'offset'));
-    if (valueOf(query, 'columns')) pairs = withValue(pairs, 'fields', this.fieldList);
+    if (valueOf(query, 'columns')) pairs = withValue(pairs, 'fields', listOf(this.fieldColumns));
     return pathOf(this.name) + queryText(withValue(pairs, 'with', columns.includes(TTL) ? 'expires_in' : ''));
   }
 
@@ -218,6 +222,7 @@ export class CollectionView {
       this.advice.showCost(page.query, page.cost, signal);
       if (page.total === undefined) this.counter.request(signal);
       this.fitFilters(signal);
+      this.followParents(page.revision, signal);
       const since = `${await clusterId()}-${page.revision}`;
       await follow(this.feedQuery(page), since, signal, (change) => this.take(change));
     } catch (error) {
@@ -232,19 +237,47 @@ export class CollectionView {
     }
   }
 
-  /** A list by names depends on the parents too. The feed would apply its filters to those, so it gets none.
+  /** @param {number} revision as of which the names are known @param {AbortSignal} signal */
+  async followParents(revision, signal) {
+    if (await parentsChange(this.fields, this.fields.referencePaths(), revision, signal)) this.renamer.request(signal);
+  }
+
+  /** Shows the parents' current names. If the list is sorted by them, it also shows their new order.
+   * @param {AbortSignal} signal */
+  async renewParents(signal) {
+    const { query, offset, rows } = /** @type {Page} */ (this.page);
+    const isByNames = valueOf(query, 'join') !== undefined;
+    /** @type {Pairs} */
+    const list = isByNames ? [...query, ['offset', String(offset)], ['limit', String(ROWS)]] : [['limit', '1']];
+    const request = askRows(this.name, [...list, ['fields', 'id'], ['count', 'false']], { signal, isQuiet: true });
+    const now = await request.catch(() => undefined);
+    if (signal.aborted) return;
+    if (!now) {
+      this.renamer.request(signal);
+      return;
+    }
+
+    renewNames();
+    this.followParents(now.revision, signal);
+    if (!isByNames || (now.rows.length === rows.length && now.rows.every(({ id }, n) => id === rows[n].id))) return;
+    // No row moves while the user chooses among them.
+    if (this.selection.chosen.size === 0) this.reload();
+    else if (this.unseen === 0) this.countUnseen();
+  }
+
+  /** A list by parents depends on the parents too. The feed would apply its filters to those, so it gets none.
    * @param {Page} page @returns {Pairs} */
   feedQuery(page) {
     if (!hasJoin(page.query)) return [['collection', this.name], ...withoutMatch(conditionsOf(page.query))];
     return [['collection', [...new Set([this.name, ...this.namedParents()])].join()]];
   }
 
-  /** Returns the collections whose names decide which documents the loaded list has. */
+  /** Returns the collections of the parents that decide which documents the loaded list has. */
   namedParents() {
     const { found } = this.loaded ?? {};
     const searched = found?.kind === 'union' ? found.byName.map(({ condition }) => condition) : [];
-    const conditions = [...this.route.query.map(conditionOf).filter(isByName), ...searched];
     const { fields } = this;
+    const conditions = [...this.route.query.map(conditionOf).filter((one) => isOnParent(one, fields)), ...searched];
     return conditions.flatMap(({ path }) => fields.parentOf(path) ?? fields.throughReference(path)?.parent ?? []);
   }
 

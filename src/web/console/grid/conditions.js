@@ -1,6 +1,7 @@
 // Filters as the API writes them, FIELD:OPERATOR=VALUE, and as people read them.
 
-import { hasNamedParent, NAME_OPERATORS, PARENT_OPERATORS } from '../relations/name_filters.js';
+import { NO_FIELD_COMPARISON } from '../relations/field_filters.js';
+import { hasNamedParent, NAME_OPERATORS } from '../relations/name_filters.js';
 import { askReads, documentsIn, lettersOf, nounsOf, readPath } from '../relations/names.js';
 import { itemsOf, labelOf, looksLikeJson, pathTo, stepsOf, unquoted } from '../shared/fields.js';
 import { sample } from '../shared/list.js';
@@ -64,15 +65,25 @@ function referencesCalled(word, fields) {
   return byField.length > 0 ? byField : paths.filter((path) => nounsOf(fields.parentOf(path) ?? '').includes(letters));
 }
 
+/** Returns the field that a typed name means, if there is exactly one. "customer.city" may mean customerId.city.
+ * @param {string} name @param {import('../shared/fields.js').Fields} fields @returns {string | undefined} */
+export function typedPath(name, fields) {
+  const exact = fields.pathFor(name);
+  if (fields.known.has(exact) || fields.throughReference(exact)) return exact;
+  const alike = [...fields.known.keys()].filter((path) => labelOf(path).toLowerCase() === exact.toLowerCase());
+  const candidates = alike.length > 0 ? alike : referencesCalled(exact, fields);
+  if (candidates.length > 0) return candidates.length === 1 ? candidates[0] : undefined;
+  const [first, ...inner] = stepsOf(exact);
+  const references = fields.known.has(first) ? [] : referencesCalled(first, fields);
+  return references.length === 1 && inner.length > 0 ? pathTo(...stepsOf(references[0]), ...inner) : undefined;
+}
+
 /** Reads a text such as "price >= 5". It is a condition only if it begins with a known field.
  * @param {string} text @param {import('../shared/fields.js').Fields} fields @returns {Condition | undefined} */
 export function typedCondition(text, fields) {
   const [, name, sign, value] = /^([^=!<>~]+)([=!<>~]+)\s*(.*)$/.exec(text.trim()) ?? [];
   if (!value || !SIGNS[sign]) return undefined;
-  const exact = fields.pathFor(name.trim());
-  const alike = [...fields.known.keys()].filter((path) => labelOf(path).toLowerCase() === exact.toLowerCase());
-  const candidates = alike.length > 0 ? alike : referencesCalled(exact, fields);
-  const path = fields.known.has(exact) ? exact : candidates.length === 1 && candidates[0];
+  const path = typedPath(name.trim(), fields);
   return path ? { path, operator: SIGNS[sign], value, isAlternative: false } : undefined;
 }
 
@@ -86,17 +97,30 @@ export function showsNames(path, fields) {
 const AS_TEXT = 'If you mean this text, put it in double quotes.';
 const QUOTED = /^"([^"\\]|\\.)*"$/;
 
+/** Without a reference, no document has customerId.city, and "is not" would match them all.
+ * @param {string} path @param {import('../shared/fields.js').Fields} fields */
+export function mistakeInPath(path, fields) {
+  const [first, ...inner] = stepsOf(path);
+  const outer = pathTo(first);
+  if (inner.length === 0 || fields.throughReference(path) || !fields.known.get(outer)?.kinds.size) return undefined;
+  if (fields.has(outer, 'object') || fields.has(outer, 'array')) return undefined;
+  return `${first} has no fields. To filter by a field of a parent, first declare ${first} as a reference.`;
+}
+
 /** A node compares with any value as a text, so with "is not" each of these mistakes would match all documents.
  * @param {Condition} condition @param {import('../shared/fields.js').Fields} fields */
 export function mistakeInValue(condition, fields) {
   const { path, operator, value } = condition;
+  if (takesField(operator) && [path, value].some((one) => fields.throughReference(one))) return NO_FIELD_COMPARISON;
   if (takesField(operator)) return fields.known.has(fields.pathFor(value)) ? undefined : `There is no field ${value}.`;
   const hasNames = showsNames(path, fields);
   if (NAME_OPERATORS.has(operator) || (hasNames && Object.hasOwn(FOR_NAMES, operator))) return undefined;
   // No value equals an object.
   const inner = fields.hasOnly(path, 'object') && fields.plainPaths().find((one) => one.startsWith(`${path}.`));
   if (inner && value !== 'null') return `${labelOf(path)} is an object. Name one of its fields, such as ${inner}.`;
-  const inTime = mistakeInTime(condition, fields.known.get(path));
+  if (fields.hasOnly(path, 'object') && fields.throughReference(path) && value !== 'null')
+    return `${labelOf(path)} is an object. Name one of its fields.`;
+  const inTime = mistakeInTime(condition, fields.at(path));
   if (inTime) return inTime;
   if (QUOTED.test(value) || looksLikeJson(value)) return undefined;
   if (/^("|['‘“„].*['’”“]$)/.test(value)) return 'Put a text between two double quotes ("), or use no quotes.';
@@ -194,7 +218,6 @@ export function operandFor(operator, typed) {
 /** @param {string} operator @param {string} value @param {Field | undefined} field */
 function wordsFor(operator, value, field) {
   if (operator === 'notContains' && field?.kinds.has('date') && isPeriod(value)) return 'is not on or in';
-  if (PARENT_OPERATORS.has(operator)) return PARENT_OPERATORS.get(operator);
   return NAME_OPERATORS.get(operator) ?? operatorsFor(field).get(operator) ?? operatorsFor(undefined).get(operator);
 }
 
@@ -208,8 +231,8 @@ export function sentenceOf(pair, fields) {
   if (array && operator === 'exists' && value === 'false') return `${labelOf(array)} is empty`;
   const isYesOrNo = operator === 'exists' || operator === 'isNull';
   const key = isYesOrNo ? `${operator}=${value}` : operator;
-  const words = wordsFor(key, value, fields.known.get(path));
-  if (words && (isYesOrNo || operator === 'parentLacks')) return `${fields.nameOf(path)} ${words}`;
+  const words = wordsFor(key, value, fields.at(path));
+  if (words && isYesOrNo) return `${fields.nameOf(path)} ${words}`;
   const operand = takesList(operator) ? itemsOf(value).join(', ') : value;
   return `${fields.nameOf(path)} ${words ?? (operator === 'prefix' ? 'begins with' : operator)} ${operand || '""'}`;
 }

@@ -1,15 +1,18 @@
 // The bar with the search and the conditions of a list. A condition is typed into the search box, or put together in a
 // form, which offers the operators and values that fit the chosen field.
 
-import { isByName, MIXED_ALTERNATIVES, NAME_OPERATORS } from '../relations/name_filters.js';
-import { askName, namesOf } from '../relations/parent_names.js';
+import { isOnParent, MIXED_ALTERNATIVES, NAME_OPERATORS } from '../relations/name_filters.js';
+import { learnParentField, learnParents } from '../relations/parent_fields.js';
+import { namesOf, showName } from '../relations/parent_names.js';
 import { documents } from '../shared/collections.js';
 import { asAlternative, clausesOf, conditionOf, fitted, fittedToNames } from './conditions.js';
-import { pairOf, sentenceOf, showsNames, takesField } from './conditions.js';
-import { mistakeInTyped, mistakeInValue, operandFor, operatorsFor, takesList, typedCondition } from './conditions.js';
+import { mistakeInPath, pairOf, sentenceOf, showsNames, takesField } from './conditions.js';
+import { mistakeInTyped, mistakeInValue, operandFor, operatorsFor, takesList } from './conditions.js';
+import { typedCondition, typedPath } from './conditions.js';
 import { button, fill, make, renew, say, set } from '../shared/dom.js';
 import { itemsOf, unquoted } from '../shared/fields.js';
 import { icon, iconButton } from '../shared/icons.js';
+import { messageOf } from '../shared/request.js';
 import { changed, sorted, valueOf } from '../shared/route.js';
 import { fittedToTimes } from './time_conditions.js';
 
@@ -70,6 +73,7 @@ export class Filters {
       form.hidden = !form.hidden;
       set(toggle, { 'aria-expanded': String(!form.hidden) });
       this.field.focus();
+      if (!form.hidden) this.offerParents();
     };
     const toggle = iconButton('filter', 'Filter', flip, { class: 'quiet toggle', 'aria-expanded': 'false' });
     // The search box keeps the focus. Leaving it would search for the condition as a text.
@@ -92,7 +96,7 @@ export class Filters {
 
   /** @param {Condition} condition */
   withTimes(condition) {
-    return fittedToTimes(condition, this.fields.known.get(condition.path));
+    return fittedToTimes(condition, this.fields.at(condition.path));
   }
 
   /** Shows the condition that the search box holds, and returns whether it holds one. */
@@ -103,12 +107,20 @@ export class Filters {
     return condition !== undefined;
   }
 
+  /** Returns why a parent's field cannot be used, if so. @param {string} path */
+  async mistakeInParent(path) {
+    const through = this.fields.throughReference(path);
+    return through && learnParentField(this.fields, through).then(() => undefined, messageOf);
+  }
+
   /** @param {Event} event */
-  addTyped(event) {
+  async addTyped(event) {
     const condition = typedCondition(this.search.value, this.fields);
     if (!condition) return;
     event.preventDefault(); // Enter would search for it as a text
-    const mistake = mistakeInTyped(condition, this.fields);
+    const typed = this.search.value;
+    const mistake = (await this.mistakeInParent(condition.path)) ?? mistakeInTyped(condition, this.fields);
+    if (this.search.value !== typed) return; // a second Enter has added it, or the user has typed on
     fill(this.offer, mistake);
     if (mistake) return;
     this.search.value = '';
@@ -175,12 +187,25 @@ export class Filters {
   }
 
   get typedField() {
-    return this.fields.known.get(this.fields.pathFor(this.field.value));
+    return this.fields.at(this.fields.pathFor(this.field.value));
+  }
+
+  offerFields() {
+    const { fields } = this;
+    suggest(this.names, [...fields.known.keys(), ...fields.parentPaths()].map((path) => fields.nameOf(path)));
+  }
+
+  async offerParents() {
+    await learnParents(this.fields);
+    this.offerFields();
+    if (this.fields.throughReference(this.fields.pathFor(this.field.value))) this.offerOperators();
   }
 
   offerOperators() {
-    const [first, ...rest] = operatorsFor(this.typedField);
-    const hasNames = showsNames(this.fields.pathFor(this.field.value), this.fields);
+    const path = this.fields.pathFor(this.field.value);
+    const fits = (/** @type {[string, string]} */ [name]) => !takesField(name) || !this.fields.throughReference(path);
+    const [first, ...rest] = [...operatorsFor(this.typedField)].filter(fits);
+    const hasNames = showsNames(path, this.fields);
     const operators = [first, ...(hasNames ? NAME_OPERATORS : []), ...rest];
     const words = this.operator.selectedOptions[0]?.text;
     const option = (/** @type {[string, string]} */ [value, text]) =>
@@ -210,14 +235,15 @@ export class Filters {
     suggest(this.values, new Set(names.flatMap((name) => name || [])));
   }
 
-  /** Checks the value as the user wrote it, since operandFor() may add quotes. @param {Condition} condition */
-  mistakeInForm(condition) {
-    const values = takesList(condition.operator) ? itemsOf(this.value.value) : [this.value.value.trim()];
+  /** Checks the value as the user wrote it, since operandFor() may add quotes.
+   * @param {Condition} condition @param {string} typed */
+  mistakeInForm(condition, typed) {
+    const values = takesList(condition.operator) ? itemsOf(typed) : [typed.trim()];
     return values.map((value) => mistakeInValue({ ...condition, value }, this.fields)).find(Boolean);
   }
 
-  addFromForm() {
-    const path = this.fields.pathFor(this.field.value);
+  async addFromForm() {
+    const path = typedPath(this.field.value, this.fields) ?? this.fields.pathFor(this.field.value);
     const [operator, fixed] = this.operator.value.split('=');
     const typed = this.value.value;
     const value = fixed ?? (takesField(operator) ? this.fields.pathFor(typed) : operandFor(operator, typed));
@@ -228,7 +254,9 @@ export class Filters {
       return;
     }
     const condition = { path, operator, value, isAlternative: this.joint.value === 'or' && this.conditions.length > 0 };
-    const mistake = !fixed && this.mistakeInForm(condition);
+    const inPath = mistakeInPath(path, this.fields) ?? (await this.mistakeInParent(path));
+    const mistake = inPath ?? (!fixed && this.mistakeInForm(condition, typed));
+    if (this.value.value !== typed) return; // a second click has added it, or the user has typed on
     if (mistake) {
       this.refuse(mistake);
       return;
@@ -252,7 +280,8 @@ export class Filters {
     const partner = isAlternative && !conditions.some((pair) => conditionOf(pair).isAlternative) && conditions.at(-1);
     const query = this.query.map((pair) => (pair === partner ? asAlternative(pair, true) : pair));
     const alternatives = isAlternative ? query.map(conditionOf).filter((other) => other.isAlternative) : [];
-    if (alternatives.some((other) => isByName(other) !== isByName(added))) this.refuse(MIXED_ALTERNATIVES);
+    const isMixed = alternatives.some((other) => isOnParent(other, this.fields) !== isOnParent(added, this.fields));
+    if (isMixed) this.refuse(MIXED_ALTERNATIVES);
     else this.onQuery([...changed(query, 'q', this.search.value.trim()), pairOf(added)], false);
   }
 
@@ -280,7 +309,7 @@ export class Filters {
     const parent = this.fields.parentOf(path) ?? '';
     const element = make('span', { title: text }, text);
     if (['eq', 'ne'].includes(operator) && showsNames(path, this.fields))
-      askName(parent, unquoted(value), (name) => say(element, name ? `${text} (${name})` : text));
+      showName(element, parent, unquoted(value), (name) => say(element, name ? `${text} (${name})` : text));
     return element;
   }
 
@@ -288,7 +317,7 @@ export class Filters {
   show(query) {
     this.query = query;
     if (document.activeElement !== this.search) this.search.value = valueOf(query, 'q') ?? '';
-    suggest(this.names, Array.from(this.fields.known.keys(), (path) => this.fields.nameOf(path)));
+    this.offerFields();
     fill(this.chips, ...clausesOf(this.conditions).map((clause) => this.chip(clause)));
     this.chips.hidden = this.joint.hidden = this.conditions.length === 0;
   }

@@ -1,7 +1,7 @@
 // Requests for the groups of a list, and the filters that select the documents of one group.
 
 import { idIn } from '../relations/names.js';
-import { joinTo } from '../relations/parent_fields.js';
+import { ParentJoins, unusedName } from '../relations/parent_fields.js';
 import { namesOf } from '../relations/parent_names.js';
 import { conditionOf } from './conditions.js';
 import { itemOf, itemsOf, operandOf, pathTo, stepsOf, unquoted } from '../shared/fields.js';
@@ -11,13 +11,18 @@ import { valueOf, withValue } from '../shared/route.js';
 
 const VALUES_MAX = 100; // the largest groups are shown
 const DAYS_MAX = 366; // the latest are shown
+const LIKE_TOTAL = /^(count:|sum\.|count_distinct\.)/;
+
+/** The parameters of an address that choose what a summary adds up or counts. */
+export const TOTALS = ['sum', 'times', 'distinct'];
 
 /** Reads the summary of an address. @param {Pairs} query @returns {Grouping | undefined} */
 export function groupingOf(query) {
   const [group] = itemsOf(valueOf(query, 'group') ?? '');
-  const [sum] = itemsOf(valueOf(query, 'sum') ?? '');
   const [, item, characters] = /^(.*?)(?::(\d+))?$/s.exec(group ?? '') ?? [];
-  return item ? { path: unquoted(item), characters: Number(characters ?? 0), sum: sum && unquoted(sum) } : undefined;
+  if (!item) return undefined;
+  const [sum, times, distinct] = TOTALS.map((name) => itemsOf(valueOf(query, name) ?? '').map(unquoted).at(0));
+  return { path: unquoted(item), characters: Number(characters ?? 0), sum, times: sum && times, distinct };
 }
 
 /** Writes the parameter `group`. @param {string} path @param {number} characters 0 for whole values */
@@ -26,20 +31,34 @@ export const groupItem = (path, characters) => itemOf(path) + (characters ? `:${
 /** Beside groups, a node takes count:gt=1 for a filter on the totals, unless the field is a JSON pointer.
  * @param {Pairs} filters @returns {Pairs} */
 const ofDocuments = (filters) =>
-  filters.map(([name, value]) => [/^(count:|sum\.)/.test(name) ? `/${name.replaceAll('.', '/')}` : name, value]);
+  filters.map(([name, value]) => [LIKE_TOTAL.test(name) ? `/${name.replaceAll('.', '/')}` : name, value]);
+
+/** Returns the parameters for the totals, and the total that the bars show.
+ * @param {ParentJoins} joins gets the parents that they need @param {Grouping} grouping */
+function totalsOf(joins, { sum, times, distinct }) {
+  /** @type {Pairs} */
+  const query = [];
+  const summed = sum && times ? unusedName(joins.fields, 'product_of_fields') : sum;
+  const counted = distinct && joins.add(distinct);
+  if (sum && times) query.push(['compute', JSON.stringify({ [`${summed}`]: { times: [sum, joins.add(times)] } })]);
+  if (summed) query.push(['sum', itemOf(summed)]);
+  if (counted) query.push(['count_distinct', itemOf(counted)]);
+  return { query, largest: summed ? `sum.${summed}` : counted ? `count_distinct.${counted}` : 'count' };
+}
 
 /** Returns the query for the groups that the console shows.
  * @param {import('../shared/fields.js').Fields} fields @param {Pairs} filters @param {Grouping} grouping
  * @returns {Pairs} */
 export function groupsQuery(fields, filters, grouping) {
-  const { characters, sum } = grouping;
-  const through = fields.throughReference(grouping.path);
-  const joined = through && joinTo(fields, through.reference, [through.inner]);
-  const path = joined?.paths[0] ?? grouping.path;
-  const column = characters ? `group.${path}` : sum ? `sum.${sum}` : 'count';
+  const { characters } = grouping;
+  const joins = new ParentJoins(fields);
+  const path = joins.add(grouping.path);
+  const totals = totalsOf(joins, grouping);
+  const column = characters ? `group.${path}` : totals.largest;
   return [
-    ...withValue(ofDocuments(filters), 'join', joined && JSON.stringify(joined.join)),
-    ...withValue([['group', groupItem(path, characters)]], 'sum', sum && itemOf(sum)),
+    ...withValue(ofDocuments(filters), 'join', joins.json),
+    ['group', groupItem(path, characters)],
+    ...totals.query,
     ['sort', `-${/[,:]/.test(column) ? `"${column}"` : column}`], // the node decodes no escapes here
     ['limit', String(characters ? DAYS_MAX : VALUES_MAX)],
   ];
@@ -50,7 +69,8 @@ const groupsOf = (json) =>
   (read(json, 3).items ?? []).map(({ members }) => {
     const only = (/** @type {string} */ name) => [...(members?.get(name)?.members?.values() ?? [])][0];
     const size = Number(members?.get('count')?.source);
-    return { value: only('group'), count: size, sum: only('sum')?.source };
+    const [sum, distinct] = [only('sum')?.source, only('count_distinct')];
+    return { value: only('group'), count: size, sum, distinct: distinct && Number(distinct.source) };
   });
 
 /** @param {string} collection @param {Pairs} query @param {AbortSignal} signal */
@@ -75,12 +95,15 @@ export async function withNames(parent, groups) {
   });
 }
 
-/** Returns the count and the sum of all matches. An array's groups overlap, so they cannot be added up.
- * @param {string} collection @param {Pairs} filters @param {string} sum @param {AbortSignal} signal */
-export async function loadTotal(collection, filters, sum, signal) {
-  /** @type {Pairs} */
-  const query = [...ofDocuments(filters), ['sum', itemOf(sum)]];
-  return (await loadGroups(collection, query, signal)).groups[0];
+/** Returns the totals of all matches. An array's groups overlap, and groups share values, so they cannot be added up.
+ * @param {import('../shared/fields.js').Fields} fields @param {Pairs} filters @param {Grouping} grouping
+ * @param {AbortSignal} signal */
+export async function loadTotal(fields, filters, grouping, signal) {
+  const joins = new ParentJoins(fields);
+  const { query } = totalsOf(joins, grouping);
+  if (query.length === 0) return undefined;
+  const whole = [...withValue(ofDocuments(filters), 'join', joins.json), ...query];
+  return (await loadGroups(fields.collection, whole, signal)).groups[0];
 }
 
 /** No filter selects the group of empty objects. @param {Group} group */
@@ -115,21 +138,14 @@ function candidatesFor({ path, characters }, value, groups, isArray) {
   return isArray && operator === 'eq' && !hasTwin ? [on(path, 'contains'), ...ways] : ways;
 }
 
-/** Returns the condition that selects a group by a field of the parents.
- * @param {Grouping} grouping @param {Value | undefined} value @returns {Pair} */
-function parentCondition({ path, characters }, value) {
-  if (!value) return [`${path}:parentLacks`, 'true'];
-  const isCut = characters > 0 && [...(value.text ?? '')].length === characters;
-  return [`${path}:${isCut ? 'parentPrefix' : 'parentEq'}`, operandOf(value)];
-}
-
 /** Returns the filters to add, so that they select as many documents as the group has. If documents have
  * changed meanwhile, none may fit, and the likeliest are taken.
  * @param {import('../shared/fields.js').Fields} fields @param {Pairs} filters as they are sent
  * @param {Grouping} grouping @param {Group} group
  * @param {Group[]} groups @param {AbortSignal} signal @returns {Promise<Pairs>} */
 export async function filtersFor(fields, filters, grouping, group, groups, signal) {
-  if (fields.throughReference(grouping.path)) return [parentCondition(grouping, group.value)];
+  // Only single values of parents are offered, for which the likeliest way is exact.
+  if (fields.throughReference(grouping.path)) return candidatesFor(grouping, group.value, groups, false)[0];
   const hasAlternatives = (/** @type {Pairs} */ pairs) => pairs.some((pair) => conditionOf(pair).isAlternative);
   const isNew = (/** @type {Pair} */ pair) => !filters.some((other) => other.join('=') === pair.join('='));
   const candidates = candidatesFor(grouping, group.value, groups, fields.hasOnly(grouping.path, 'array'))

@@ -4,7 +4,7 @@
 import { itemOf, itemsOf, pathTo, stepsOf, unquoted } from '../shared/fields.js';
 import { conditionOf, pairOf } from './conditions.js';
 
-const LISTS_OF_FIELDS = ['sort', 'columns', 'group', 'sum'];
+const LISTS_OF_FIELDS = ['sort', 'columns', 'group', 'sum', 'times', 'distinct'];
 
 /** @typedef {import('../shared/declarations.js').Declarations['newNames']} NewNames */
 

@@ -1,15 +1,17 @@
 // Loads the page that an address names. A node takes most of the address as it is, but not the search, and not the
-// conditions and orders on parents' names. This file decides what is sent for those.
+// conditions and orders on parents. This file decides what is sent for those.
 
-import { isByName, joinedJson, MIXED_ALTERNATIVES } from '../relations/name_filters.js';
-import { nameFilters, nameMatches, withFilters } from '../relations/name_filters.js';
+import { NO_FIELD_COMPARISON } from '../relations/field_filters.js';
+import { isOnParent, joinedJson, MIXED_ALTERNATIVES, NAME_OPERATORS } from '../relations/name_filters.js';
+import { nameMatches, parentFilters, withFilters } from '../relations/name_filters.js';
 import { orderByNames } from '../relations/parent_fields.js';
+import { stepsOf } from '../shared/fields.js';
 import { read } from '../shared/json.js';
 import { askList, idOrderOf, loadInOrder, ROWS } from '../shared/list.js';
 import { pause, Problem } from '../shared/request.js';
 import { conditionsOf, queryText, valueOf } from '../shared/route.js';
 import { searchedFields } from '../shared/search.js';
-import { conditionOf } from './conditions.js';
+import { conditionOf, takesField } from './conditions.js';
 
 /** @typedef {import('../shared/fields.js').Fields} Fields */
 /** @typedef {{filters: Pairs, found?: Found}} Lookup */
@@ -18,8 +20,13 @@ const ID_LENGTH_MAX = 512;
 const PATIENCE_MS = 400; // for the names of parents, so that a quick search draws its rows only once
 const QUERY_LENGTH_MAX = 5000; // of the filters in a URL, which also needs room for an order and for ids
 
+/** Only the declarations tell whether a path of several steps leads through a reference.
+ * @param {Condition} condition */
+const mayBeOnParent = ({ path, operator, value }) =>
+  NAME_OPERATORS.has(operator) || stepsOf(path).length > 1 || (takesField(operator) && stepsOf(value).length > 1);
+
 /** Whether only a loaded list tells which filters are sent for this address. @param {Pairs} address */
-export const needsLookup = (address) => address.some((pair) => pair[0] === 'q' || isByName(conditionOf(pair)));
+export const needsLookup = (address) => address.some((pair) => pair[0] === 'q' || mayBeOnParent(conditionOf(pair)));
 
 /** Returns the filter for the document with exactly this id, if there is one. The node finds it without a scan.
  * @param {string} collection @param {string} text @param {AbortSignal} signal @returns {Promise<Pair | undefined>} */
@@ -35,11 +42,13 @@ async function findId(collection, text, signal) {
  * @param {Fields} fields @param {Pairs} address @param {AbortSignal} signal */
 async function otherFilters(fields, address, signal) {
   const all = conditionsOf(address).filter(([name]) => name !== 'q');
-  const byName = all.map(conditionOf).filter(isByName);
-  const plain = all.filter((pair) => !isByName(conditionOf(pair)));
-  if (byName.some(({ isAlternative }) => isAlternative) && plain.some((pair) => conditionOf(pair).isAlternative))
+  const onParents = all.map(conditionOf).filter((condition) => isOnParent(condition, fields));
+  const plain = all.filter((pair) => !isOnParent(conditionOf(pair), fields));
+  if (onParents.some(({ isAlternative }) => isAlternative) && plain.some((pair) => conditionOf(pair).isAlternative))
     throw new Problem(400, MIXED_ALTERNATIVES);
-  return withFilters(plain, await nameFilters(byName, fields, signal));
+  if (plain.map(conditionOf).some(({ operator, value }) => takesField(operator) && fields.throughReference(value)))
+    throw new Problem(400, NO_FIELD_COMPARISON);
+  return withFilters(plain, await parentFilters(onParents, fields, signal));
 }
 
 /** Returns the filters for the matches of a search in the documents' text together with those by name. A node has no

@@ -71,8 +71,8 @@ interface ExportedView {
   filters: Pairs;
   /** The parameters of its order. */
   order: Pairs;
-  /** The table's columns, as the parameter `fields`. */
-  fields: string;
+  /** The table's columns, without the id. */
+  columns: string[];
   /** The user has chosen these columns. */
   areChosen: boolean;
 }
@@ -125,6 +125,8 @@ interface Edit {
   pending?: Pair;
   /** The path of a field without which a document is not patched. */
   needs?: string;
+  /** That field must not be null either. */
+  needsValue?: boolean;
   /** References may delete or change other documents with a delete. */
   mayCascade?: boolean;
   /** Cascades lead back to the collection, so the delete of one row may take another. */
@@ -142,6 +144,10 @@ interface Grouping {
   characters: number;
   /** The path of the field to add up. */
   sum?: string;
+  /** That of a field by which each value is multiplied first. */
+  times?: string;
+  /** That of the field whose different values are counted. */
+  distinct?: string;
 }
 
 interface Group {
@@ -152,10 +158,12 @@ interface Group {
   name?: string;
   /** An exact decimal. */
   sum?: string;
+  /** The number of different values. */
+  distinct?: number;
 }
 
-/** The parameter `sort`, and the joins that it names. */
+/** The parameter `sort`, and the parameter `join` that it needs, or ''. */
 interface JoinedOrder {
   sort: string;
-  joins: Record<string, object>;
+  join: string;
 }

@@ -1,15 +1,14 @@
-// The summary of a list: counts and sums by a field, or by day. The address says which, as `group` and `sum`.
+// The summary of a list: counts and sums by a field, or by day. The address says which, as `group`, `sum`, `times`
+// and `distinct`.
 
 import { mayRead } from '../relations/names.js';
-import { fieldsOfParents } from '../relations/parent_fields.js';
+import { learnParents, parentsChange } from '../relations/parent_fields.js';
 import { tableOf, timelineOf } from './chart.js';
-import { clusterId } from '../shared/cluster.js';
 import { curl } from '../shared/curl.js';
 import { CurlLine } from '../shared/curl_line.js';
 import { fill, make, renew, say, set } from '../shared/dom.js';
-import { follow } from '../shared/feed.js';
 import { itemOf, labelOf } from '../shared/fields.js';
-import { filtersFor, groupingOf, groupItem, groupsQuery, loadGroups, loadTotal, withNames } from './groups.js';
+import { filtersFor, groupingOf, groupItem, groupsQuery, loadGroups, loadTotal, TOTALS, withNames } from './groups.js';
 import { iconButton } from '../shared/icons.js';
 import { here } from '../shared/nodes.js';
 import { Refresher } from './refresher.js';
@@ -27,6 +26,13 @@ function offer(select, options, chosen) {
   fill(select, ...Array.from(options, ([value, text]) => make('option', { value, selected: value === chosen }, text)));
 }
 
+/** @param {HTMLSelectElement} select @param {string[]} paths @param {string | undefined} chosen */
+function offerFields(select, paths, chosen, none = 'nothing') {
+  const options = new Map([['', none]]);
+  for (const path of paths) options.set(itemOf(path), labelOf(path));
+  offer(select, options, chosen ? itemOf(chosen) : '');
+}
+
 export class Summary {
   /** @param {import('../shared/fields.js').Fields} fields @param {(query: Pairs, isSmall: boolean) => void} onQuery */
   constructor(fields, onQuery) {
@@ -40,35 +46,41 @@ export class Summary {
     this.asked = this.drawn = '';
     /** The schema and references for which they were requested. */
     this.declared = '';
-    /** The parents' fields, and the declarations for which they were requested.
-     * @type {{choices: {path: string, field: Field}[], declared?: string}} */
-    this.parents = { choices: [] };
+    /** The same for the parents' fields. @type {string | undefined} */
+    this.declaredForParents = undefined;
     this.loading = new AbortController();
     /** Ends the wait for a change of the parents. */
     this.following = new AbortController();
     this.refresher = new Refresher((signal) => this.load(signal));
-    const choose = () => this.go(this.by.value, this.sum.value);
-    this.by = make('select', { id: 'summary-by', onchange: choose });
-    this.sum = make('select', { id: 'summary-sum', onchange: choose });
+    const choose = () =>
+      this.go(this.by.value, [this.sum.value, this.sum.value && this.times.value, this.distinct.value]);
+    const select = (/** @type {string} */ name) => make('select', { id: `summary-${name}`, onchange: choose });
+    this.by = select('by');
+    this.sum = select('sum');
+    this.times = select('times');
+    this.distinct = select('distinct');
     this.state = make('p', { role: 'status' });
     this.outdated = make('p', { hidden: true }, 'Documents have changed since.');
     this.table = make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The groups' });
     this.timeline = make('div');
     this.charts = make('div', { class: 'charts', hidden: true }, this.timeline, this.table);
     this.line = new CurlLine('The summary with curl');
-    const toggle = () => this.go(groupingOf(this.query) ? '' : this.likelyGroup(), '');
+    const toggle = () => this.go(groupingOf(this.query) ? '' : this.likelyGroup(), []);
     this.toggle = iconButton('chart', 'Summary', toggle, { class: 'toggle', 'aria-expanded': 'false' });
     const labelled = (/** @type {string} */ text, /** @type {HTMLElement} */ select) =>
       make('div', {}, make('label', { for: select.id }, text), select);
-    const choices = [labelled('Group by', this.by), labelled('Sum of', this.sum)];
+    this.factor = labelled('times', this.times);
+    const totals = [labelled('Sum of', this.sum), this.factor, labelled('Count distinct', this.distinct)];
+    const choices = [labelled('Group by', this.by), ...totals];
     const head = make('div', { class: 'actions' }, ...choices, this.state, this.outdated);
     const about = { class: 'card summary', 'aria-label': 'Summary', hidden: true };
     this.element = make('section', about, head, this.charts, this.line.element);
   }
 
-  /** @param {string} group @param {string} sum */
-  go(group, sum) {
-    this.onQuery(withValue(withValue(this.query, 'group', group), 'sum', sum), true);
+  /** @param {string} group @param {string[]} totals the values of TOTALS */
+  go(group, totals) {
+    const grouped = withValue(this.query, 'group', group);
+    this.onQuery(TOTALS.reduce((query, name, n) => withValue(query, name, totals[n]), grouped), true);
   }
 
   /** Returns a field with few values, or else the days of a date. */
@@ -85,31 +97,30 @@ export class Summary {
 
   /** @param {Grouping} grouping */
   showChoices(grouping) {
+    const { fields } = this;
+    const own = [...fields.known.keys()].filter((path) => path !== 'id' && !fields.hasOnly(path, 'object'));
+    const paths = [...own, ...fields.parentPaths()];
     const groups = new Map();
-    const sums = new Map([['', 'nothing']]);
-    const addGroups = (/** @type {string} */ path, /** @type {Field} */ { kinds }) => {
-      if (!kinds.has('date') || kinds.size > 1) groups.set(groupItem(path, 0), labelOf(path));
-      if (!kinds.has('date')) return;
+    for (const path of paths) {
+      if (!fields.hasOnly(path, 'date')) groups.set(groupItem(path, 0), labelOf(path));
+      if (!fields.has(path, 'date')) continue;
       for (const [n, unit] of PERIODS) groups.set(groupItem(path, n), `${labelOf(path)}, by ${unit}`);
-    };
-    for (const [path, field] of this.fields.known) {
-      const { kinds } = field;
-      if (path === 'id' || this.fields.hasOnly(path, 'object')) continue;
-      if (kinds.has('number') && this.fields.parentOf(path) === undefined) sums.set(itemOf(path), labelOf(path));
-      addGroups(path, field);
     }
-    for (const { path, field } of this.parents.choices) addGroups(path, field);
     offer(this.by, groups, groupItem(grouping.path, grouping.characters));
-    offer(this.sum, sums, grouping.sum ? itemOf(grouping.sum) : '');
+
+    // A sum of a parent's field alone would count that parent once for each child.
+    const isAmount = (/** @type {string} */ path) => fields.has(path, 'number') && fields.parentOf(path) === undefined;
+    offerFields(this.sum, own.filter(isAmount), grouping.sum);
+    offerFields(this.times, [...fields.plainPaths(), ...fields.parentPaths()].filter(isAmount), grouping.times, '1');
+    offerFields(this.distinct, paths, grouping.distinct);
+    this.factor.hidden = !grouping.sum;
   }
 
   /** Adds the parents' fields to the choices, once they are known. */
   async loadParentChoices() {
-    if (this.parents.declared === this.declared) return;
-    const parents = (this.parents = { choices: [], declared: this.declared });
-    const choices = await fieldsOfParents(this.fields);
-    if (this.parents !== parents || choices.length === 0) return;
-    this.parents.choices = choices;
+    if (this.declaredForParents === this.declared || this.fields.referencePaths().length === 0) return;
+    this.declaredForParents = this.declared;
+    await learnParents(this.fields);
     const grouping = groupingOf(this.query);
     if (grouping) this.showChoices(grouping);
   }
@@ -157,8 +168,6 @@ export class Summary {
 
   /** @param {AbortSignal} signal */
   async load(signal) {
-    const { collection } = this.fields;
-    const { filters } = this;
     const grouping = /** @type {Grouping} */ (groupingOf(this.query));
     this.showLine();
     this.outdated.hidden = true;
@@ -166,10 +175,11 @@ export class Summary {
     try {
       const [{ groups, total, revision }, all] = await Promise.all([
         this.loadNamed(grouping, signal),
-        grouping.sum ? loadTotal(collection, filters, grouping.sum, signal) : undefined,
+        loadTotal(this.fields, this.filters, grouping, signal),
       ]);
       const part = `The ${groups.length} ${grouping.characters ? 'latest' : 'largest'} of ${written(total)} groups.`;
-      const hint = `The bars show the ${grouping.sum ? 'sum' : 'count'}. Click one to filter.`;
+      const measure = grouping.sum ? 'sum' : grouping.distinct ? 'distinct values' : 'count';
+      const hint = `The bars show the ${measure}. Click one to filter.`;
       say(this.state, groups.length === 0 ? '' : total > groups.length ? `${part} ${hint}` : hint);
       if (this.drawn !== JSON.stringify([groups, all])) this.draw(groups, grouping, all);
       this.followParents(grouping, revision, signal);
@@ -182,19 +192,14 @@ export class Summary {
     }
   }
 
-  /** The list hears only of its own documents, but the groups may be fields or names of their parents.
+  /** The list hears only of its own documents, but the groups and totals may depend on their parents.
    * @param {Grouping} grouping @param {number} revision of the groups @param {AbortSignal} loading */
-  async followParents({ path }, revision, loading) {
-    const parent = this.fields.parentOf(path) ?? this.fields.throughReference(path)?.parent;
+  async followParents({ path, times, distinct }, revision, loading) {
     this.following = new AbortController();
     const signal = AbortSignal.any([loading, this.following.signal]);
-    if (parent === undefined || !(await mayRead(parent))) return;
+    const paths = [path, times, distinct].flatMap((one) => one ?? []);
     // The first change is enough, since the next load follows again.
-    const take = () => {
-      this.outdate();
-      return false;
-    };
-    await follow([['collection', parent]], `${await clusterId()}-${revision}`, signal, take, false);
+    if (await parentsChange(this.fields, paths, revision, signal)) this.outdate();
   }
 
   /** @param {Grouping} grouping @param {AbortSignal} signal */

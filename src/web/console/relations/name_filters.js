@@ -1,11 +1,12 @@
 // Filters that select documents by their parents' names. A node knows no names, so the address has operators of its
 // own for them, as in artist:named=Abba. They are sent as one filter in JSON, with a `$has` for each.
-// A click on a summary's bar selects by another field of the parents in the same way: artist.country:parentEq=Sweden.
+// That filter also has the conditions on the parents' other fields (field_filters.js).
 
 import { declarationsOf } from '../shared/declarations.js';
-import { labelOf, looksLikeJson, pathTo, unquoted } from '../shared/fields.js';
+import { labelOf, pathTo } from '../shared/fields.js';
 import { count, sample } from '../shared/list.js';
 import { Problem } from '../shared/request.js';
+import { parentFieldFilter } from './field_filters.js';
 import { currentNaming, mayRead } from './names.js';
 
 /** @typedef {import('../shared/fields.js').Fields} Fields */
@@ -21,17 +22,12 @@ export const NAME_OPERATORS = new Map([
   ['nameContains', 'has a name containing'],
 ]);
 
-/** With their words. Their path leads through a reference. */
-export const PARENT_OPERATORS = new Map([
-  ['parentEq', 'is'],
-  ['parentPrefix', 'is on or in'],
-  ['parentLacks', 'does not exist'],
-]);
+export const MIXED_ALTERNATIVES = 'A condition on a parent can be an alternative only to other conditions on parents.';
 
-export const MIXED_ALTERNATIVES = 'A condition on a name can be an alternative only to other conditions on names.';
-
-/** @param {Condition} condition */
-export const isByName = ({ operator }) => NAME_OPERATORS.has(operator) || PARENT_OPERATORS.has(operator);
+/** Whether a condition tests a parent's name, or another of its fields.
+ * @param {Condition} condition @param {Fields} fields */
+export const isOnParent = ({ path, operator }, fields) =>
+  NAME_OPERATORS.has(operator) || fields.throughReference(path) !== undefined;
 
 /** A node would refuse the same, so asking again does not help. @param {string} message */
 const refusal = (message) => new Problem(400, message);
@@ -82,19 +78,6 @@ function equalling(names, text, columns) {
   return ways.length > 0 ? joined('$or', ways) : { id: { in: [] } };
 }
 
-/** Returns the filter for one condition on a parent's field, as JSON, in which a number keeps all its digits.
- * @param {Condition} condition @param {Fields} fields of the children */
-function parentFilterOf({ path, operator, value }, fields) {
-  const through = fields.throughReference(path);
-  if (!through) throw refusal(`${labelOf(path)} is no field of a parent. Remove that filter.`);
-  const [parent, reference, inner] = [through.parent, through.reference, through.inner].map((x) => JSON.stringify(x));
-  const has = (/** @type {string} */ test) => `{"$has":{"one":${parent},"by":${reference},"filter":{${inner}:${test}}}}`;
-  if (operator === 'parentLacks') return `{"$not":${has('{"exists":true}')}}`;
-  if (value === 'null') return has('{"isNull":true,"exists":true}');
-  const operand = looksLikeJson(value) ? value : JSON.stringify(unquoted(value));
-  return has(`{"${operator === 'parentEq' ? 'eq' : 'prefix'}":${operand}}`);
-}
-
 /** Returns the filter for the parents that a condition on a name is about.
  * @param {Condition} condition @param {Fields} fields of the children @param {AbortSignal} [signal] */
 async function parentsOf({ path, operator, value }, fields, signal) {
@@ -129,12 +112,13 @@ async function filterOf(condition, fields, signal) {
 }
 
 /** Returns the filters as JSON, all of which must match: one for each condition, and one for the alternatives.
- * @param {Condition[]} conditions on names @param {Fields} fields @param {AbortSignal} [signal] */
-export async function nameFilters(conditions, fields, signal) {
-  const filters = await Promise.all(conditions.map(async (condition) =>
-    PARENT_OPERATORS.has(condition.operator)
-      ? parentFilterOf(condition, fields)
-      : JSON.stringify(await filterOf(condition, fields, signal))));
+ * @param {Condition[]} conditions on parents @param {Fields} fields @param {AbortSignal} [signal] */
+export async function parentFilters(conditions, fields, signal) {
+  const filters = await Promise.all(conditions.map(async (condition) => {
+    const through = !NAME_OPERATORS.has(condition.operator) && fields.throughReference(condition.path);
+    if (through) return parentFieldFilter(condition, fields, through);
+    return JSON.stringify(await filterOf(condition, fields, signal));
+  }));
   const alternatives = filters.filter((_, n) => conditions[n].isAlternative);
   const required = filters.filter((_, n) => !conditions[n].isAlternative);
   return alternatives.length > 0 ? [...required, joinedJson('$or', alternatives)] : required;
@@ -161,7 +145,7 @@ export async function nameMatches(search, fields, others, signal) {
   const matchOf = async (/** @type {string} */ path) => {
     if (!(await mayRead(fields.parentOf(path) ?? ''))) return [];
     const condition = { path, operator: 'nameContains', value: search, isAlternative: false };
-    const [filter] = await nameFilters([condition], fields, signal);
+    const [filter] = await parentFilters([condition], fields, signal);
     const { total } = await count(fields.collection, withFilters(others, [filter]), { signal, isQuiet: true });
     return total > 0 ? [{ condition, filter, count: total }] : [];
   };

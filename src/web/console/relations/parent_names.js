@@ -1,7 +1,7 @@
 // Shows a reference as a link with its parent's name. All names that a page needs from one collection come in one
 // request.
 
-import { fill, make, set } from '../shared/dom.js';
+import { fill, make, refresh, set } from '../shared/dom.js';
 import { pause } from '../shared/request.js';
 import { hashOf } from '../shared/route.js';
 import { askReads, documentsIn, idIn, mayRead, readPath, withNaming } from './names.js';
@@ -17,6 +17,8 @@ const BETWEEN_MS = 300; // so that a busy list causes few requests
 const waiting = new Map();
 /** The last names, by readPath(). Without them, a row would flicker at each change. @type {Map<string, string>} */
 const remembered = new Map();
+/** How each element that shows a name asks for it again. @type {WeakMap<Element, () => void>} */
+const renewals = new WeakMap();
 
 /** Returns '' for a parent without a name, and undefined for a missing parent.
  * @param {string} collection @param {string[]} ids no more than one request can read */
@@ -49,15 +51,33 @@ async function serve(collection, queue) {
   waiting.delete(collection);
 }
 
-/** Calls the listener at once with the last known name, and again when the node has answered.
- * @param {string} collection @param {string} id @param {NameListener} listener */
-export function askName(collection, id, listener) {
-  listener(remembered.get(readPath(collection, id)) ?? '');
+/** @param {string} collection @param {string} id @param {NameListener} listener */
+function queueName(collection, id, listener) {
   const queue = waiting.get(collection) ?? new Map();
   if (!waiting.has(collection)) queueMicrotask(() => serve(collection, queue));
   waiting.set(collection, queue);
   if (!queue.has(id)) queue.set(id, []);
   queue.get(id).push(listener);
+}
+
+/** Calls the listener at once with the last known name, and again when the node has answered.
+ * @param {string} collection @param {string} id @param {NameListener} listener */
+export function askName(collection, id, listener) {
+  listener(remembered.get(readPath(collection, id)) ?? '');
+  queueName(collection, id, listener);
+}
+
+/** The same for an element that shows the name for long, so that renewNames() reaches it.
+ * @param {HTMLElement} element @param {string} collection @param {string} id @param {NameListener} listener */
+export function showName(element, collection, id, listener) {
+  set(element, { 'data-named': true });
+  renewals.set(element, () => queueName(collection, id, listener));
+  askName(collection, id, listener);
+}
+
+/** Asks again for all names on the page. */
+export function renewNames() {
+  for (const element of document.querySelectorAll('[data-named]')) renewals.get(element)?.();
 }
 
 /** Returns a link to a document. @param {string} collection @param {string} id @param {string} name */
@@ -69,8 +89,8 @@ export function documentLink(collection, id, name) {
 /** Returns a link that gets the parent's name. @param {string} collection @param {string} id */
 export function parentLink(collection, id) {
   const link = documentLink(collection, id, '');
-  askName(collection, id, (name) => {
-    fill(link, make('bdi', {}, name || id), name === undefined && ' (missing)');
+  showName(link, collection, id, (name) => {
+    refresh(link, make('bdi', {}, name || id), name === undefined && ' (missing)');
     link.classList.toggle('wrong', name === undefined);
   });
   return link;

@@ -80,6 +80,8 @@ export class Fields {
     this.known = new Map();
     /** @type {import('./declarations.js').Declarations | undefined} */
     this.declared = undefined;
+    /** The fields of those parents that were asked for, by collection. @type {Map<string, Fields>} */
+    this.parents = new Map();
   }
 
   /** A new schema replaces all that was learnt, since it may have removed fields.
@@ -117,6 +119,12 @@ export class Fields {
       if (parent !== undefined) return { reference, parent, inner: pathTo(...steps.slice(n)) };
     }
     return undefined;
+  }
+
+  /** Returns what is known of a field, which may be a parent's. @param {string} path */
+  at(path) {
+    const through = this.throughReference(path);
+    return through ? this.parents.get(through.parent)?.known.get(through.inner) : this.known.get(path);
   }
 
   /** Returns the fields that have a reference. */
@@ -159,7 +167,7 @@ export class Fields {
 
   /** Asks the node about a field that no loaded document has. @param {string} path */
   async lookUp(path) {
-    if (this.known.get(path)?.kinds.size) return;
+    if (this.known.get(path)?.kinds.size || this.throughReference(path)) return;
     const rows = await sample(this.collection, [[`${path}:isNull`, 'false']]).catch(() => []);
     for (const value of rows.map((row) => valueAt(row, path))) if (value) this.learnValue(path, value);
   }
@@ -169,20 +177,30 @@ export class Fields {
     return [...this.known.keys()].filter((path) => path !== 'id' && !stepsOf(path).includes('*', 1));
   }
 
+  /** Returns the known fields of the parents that hold single values, as paths through the references. */
+  parentPaths() {
+    return this.referencePaths().flatMap((reference) => {
+      const inner = this.parents.get(this.parentOf(reference) ?? '')?.plainPaths() ?? [];
+      const paths = inner.map((path) => pathTo(...stepsOf(reference), ...stepsOf(path)));
+      return paths.filter((path) => !this.has(path, 'object') && !this.has(path, 'array'));
+    });
+  }
+
   /** @param {string} path @param {FieldKind} kind */
   has(path, kind) {
-    return this.known.get(path)?.kinds.has(kind) ?? false;
+    return this.at(path)?.kinds.has(kind) ?? false;
   }
 
   /** @param {string} path @param {FieldKind} kind */
   hasOnly(path, kind) {
-    return this.has(path, kind) && this.known.get(path)?.kinds.size === 1;
+    return this.has(path, kind) && this.at(path)?.kinds.size === 1;
   }
 
   /** Returns the path that the user means: "a.b" may be the name of one field. @param {string} typed */
   pathFor(typed) {
     const named = [typed, pathTo(typed), pathTo(typed.trim())].find((path) => this.known.has(path));
-    return named ?? [...this.known.keys()].find((path) => labelOf(path) === typed.trim()) ?? typed.trim();
+    const isMeant = (/** @type {string} */ path) => labelOf(path) === typed.trim();
+    return named ?? [...this.known.keys()].find(isMeant) ?? this.parentPaths().find(isMeant) ?? typed.trim();
   }
 
   /** Returns a text for which pathFor() finds this path. @param {string} path */

@@ -117,7 +117,7 @@ async function loadByDigits(collection, query, signal) {
 
 /** Returns the `sort` to send: numeric ids are sorted by value where that is cheap.
  * @param {string} sort as in the address @param {IdOrder} order */
-function sortFor(sort, { kind, isSmall, index }) {
+export function sortFor(sort, { kind, isSmall, index }) {
   if (kind !== 'numbers') return sort;
   if (!sort) return isSmall || index === 'ready' ? 'id' : '';
   return isSmall && !/^-?id$|,/.test(sort) ? `${sort},id` : sort;
@@ -128,8 +128,8 @@ function sortFor(sort, { kind, isSmall, index }) {
  * @param {(sort: string) => Promise<JoinedOrder>} withJoins returns the order to send @returns {Promise<Page>} */
 export async function loadInOrder(collection, address, order, signal, withJoins) {
   const filters = conditionsOf(address);
-  const { sort, joins } = await withJoins(sortFor(valueOf(address, 'sort') ?? '', order));
-  const joined = withValue(filters, 'join', Object.keys(joins).length > 0 ? JSON.stringify(joins) : '');
+  const { sort, join } = await withJoins(sortFor(valueOf(address, 'sort') ?? '', order));
+  const joined = withValue(filters, 'join', join);
   const query = sorted(joined, sort, valueOf(address, 'sort') && valueOf(address, 'collation'));
   if (order.kind === 'digits' && order.isSmall && /^(-?id)?$/.test(sort)) {
     const page = await loadByDigits(collection, address, signal);
@@ -145,7 +145,7 @@ export async function loadInOrder(collection, address, order, signal, withJoins)
   // Counting may read every document, so the page does not wait for it. A sort without an index reads them anyway.
   if (filters.length > 0 && (!sort || order.index)) how.push(['count', 'false']);
   const { rows, next, total, revision, cost } = await askRows(collection, [...query, ...how], { signal });
-  for (const { members } of rows) for (const name of Object.keys(joins)) members.delete(name);
+  for (const { members } of rows) for (const name of Object.keys(JSON.parse(join || '{}'))) members.delete(name);
   const follows = new URLSearchParams(next.split('?')[1]).get('after');
   if (follows) beginnings.set(`${offset + rows.length} ${list}`, follows);
   return { rows, offset, isLast: !next, total, revision, cost, order, query };

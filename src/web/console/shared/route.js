@@ -5,8 +5,10 @@
 //     #/data  #/activity  #/tokens  #/backups   the other views
 //     #/c/items?price:lt=5&sort=-price          documents; the parameters are those of the API
 //     #/c/items?maker:named=Acme                by the name of a parent, which only the console knows
+//     #/c/items?maker.country:eq=Peru           by another field of a parent
 //     #/c/items?columns=id,price                with these columns
 //     #/c/items?group=kind&sum=price            with a summary
+//     …&times=stock&distinct=maker              of price times stock, and with the number of different makers
 //     #/c/items?group=maker.country             by a field of the parents
 //     #/c/items?q=oar&text=all                  searched in all text, although a search is declared
 //     #/c/items/ID?…                            and one of them, open
@@ -19,7 +21,7 @@ const NAMED_VIEWS = ['data', 'activity', 'tokens', 'backups'];
 function isUsed([name, value]) {
   if (name === 'q') return value.trim() !== ''; // a blank search is no filter
   if (name === 'tab') return ['indexes', 'schema'].includes(value);
-  return /^(sort|collation|offset|columns|group|sum|text)$|:/.test(name);
+  return /^(sort|collation|offset|columns|group|sum|times|distinct|text)$|:/.test(name);
 }
 
 /** Of a query, as people would write it. @param {string} text */
@@ -85,4 +87,4 @@ export function go(to, isSmall = false) {
 
 /** Returns the part of an address that decides which rows are shown. @param {Pairs} query */
 export const rowsKey = (query) =>
-  queryText(query.filter(([name]) => !['columns', 'group', 'sum', 'tab'].includes(name)));
+  queryText(query.filter(([name]) => !['columns', 'group', 'sum', 'times', 'distinct', 'tab'].includes(name)));

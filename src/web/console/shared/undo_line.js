@@ -1,23 +1,11 @@
 // The notice after a removal or a change, with the command that undoes it.
 
-import { cluster } from './cluster.js';
 import { tell } from './notices.js';
 import { newKey } from './request.js';
 import { showUndo } from './undo_notice.js';
 
-const DEFAULT_NODE = 'http://127.0.0.1:8001'; // of the commands
 const CASCADE = ' The undo also restores all that references have deleted or set to null.';
 const LIST = ' It lists the last changes with their numbers. Then run it again with the number of this one.';
-
-/** Names a node of a local cluster on other ports, since the default address may be another cluster's. A cluster on
- * several hosts gets none: its addresses may not work inside a container. */
-function nodeOption() {
-  const view = cluster().members.find(({ own }) => own)?.own?.body;
-  /** @type {{id: string, http: string}[]} */
-  const members = view?.members ?? [];
-  const address = members.find(({ id }) => id === view.self)?.http.match(/^http:\/\/(127\.[\d.]+:\d+)$/)?.[1];
-  return address && !members.some(({ http }) => http === DEFAULT_NODE) ? ['--node', address] : [];
-}
 
 /** The undo of one change, which may take several requests. Each of them passes `change`. */
 export class Undo {
@@ -45,11 +33,10 @@ export class Undo {
    * hide a user's own node. @param {string} text what has happened
    * @param {{note?: Node, action?: string, act?: () => void, mayCascade?: boolean}} [extras] */
   show(text, extras = {}) {
-    const { number, time = new Date() } = this.change;
+    const { id, number, time = new Date() } = this.change;
     const when = time.toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'long' });
-    const command = ['coracle undo', number, ...nodeOption()].filter(Boolean).join(' ');
     const warning = (number ? '' : LIST) + (extras.mayCascade ? CASCADE : '');
     const about = `In ${this.collection}, on ${when}.`;
-    showUndo({ text, about, command, warning, risk: this.outlook?.warning ?? '' }, extras);
+    showUndo({ id, number, text, about, warning, risk: this.outlook?.warning ?? '' }, extras);
   }
 }

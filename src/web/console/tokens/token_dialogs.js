@@ -2,6 +2,7 @@
 
 import { signOut } from '../frame/account.js';
 import { ActionDialog, radios, VERBATIM } from '../shared/action_dialog.js';
+import { collectionNames, load } from '../shared/collections.js';
 import { CurlLine } from '../shared/curl_line.js';
 import { Dialog } from '../shared/dialog.js';
 import { button, make, say } from '../shared/dom.js';
@@ -52,6 +53,17 @@ function lifetimeField(grant) {
   return { element: make('label', {}, 'Expires', select), value };
 }
 
+/** Says all that a token may do. @param {Grant} grant */
+function rightsSentence(grant) {
+  const isInAll = ['read', 'write'].includes(grant.may) && !grant.collections;
+  const subject = grant.name === 'anyone' ? 'Requests without a token' : 'The token';
+  return `${subject} may ${rightsText(grant)}${isInAll ? ' in all collections' : ''}.`;
+}
+
+/** Whether a name or a prefix of a token's limit fits a listed collection. @param {string} name */
+const isListed = (name) =>
+  collectionNames().some((other) => (name.endsWith('*') ? other.startsWith(name.slice(0, -1)) : other === name));
+
 /** @param {Grant} [grant] undefined: of a new token */
 function rightsFields(grant) {
   /** @type {[string, string, string][]} */
@@ -66,20 +78,45 @@ function rightsFields(grant) {
   const names = make('input', { ...VERBATIM, placeholder: 'all', value: grant?.collections?.join(', ') });
   const limit = make('label', {}, 'Only in these collections', names, make('small', {}, 'Such as: items, carts-*'));
   const lifted = warning(`This right covers all collections, so the limit to ${grant?.collections?.join(', ')} ends.`);
+  const isLater = make('input', { type: 'checkbox' });
+  const later = make('label', { class: 'check', hidden: true }, isLater, 'Allow collections that do not exist yet');
+  const sentence = make('p', { class: 'about' });
+
+  /** Returns undefined for all collections. A text without a name stays as it is, so that a node refuses it too. */
+  const listed = () => {
+    const typed = limit.hidden || names.value === '' ? ['*'] : (names.value.match(/[^\s,]+/g) ?? [names.value]);
+    return typed.join() === '*' ? undefined : [...typed];
+  };
+  const hasNoName = () => !limit.hidden && /^[\s,]+$/.test(names.value);
   const showLimit = () => {
     limit.hidden = !['read', 'write'].includes(right.value());
+    later.hidden ||= limit.hidden;
     lifted.hidden = !grant?.collections || !['watch', 'manage'].includes(right.value());
+    const chosen = { name: grant?.name ?? '', may: right.value(), collections: listed() };
+    say(sentence, hasNoName() ? '' : rightsSentence(chosen));
   };
-  right.element.addEventListener('input', showLimit);
+  for (const element of [right.element, names]) element.addEventListener('input', showLimit);
   showLimit();
   const value = () => {
     // A token that may do nothing keeps its collections, for the time when it gets a right again.
     if (right.value() === 'nothing') return { may: 'nothing' };
-    const listed = limit.hidden ? null : names.value.match(/[^\s,]+/g);
-    const isAll = !listed || listed.join() === '*';
-    return { may: right.value(), collections: isAll ? grant?.collections && ['*'] : listed };
+    return { may: right.value(), collections: listed() ?? (grant?.collections && ['*']) };
   };
-  return { elements: [right.element, limit, grant?.collections && lifted], value };
+
+  /** Throws if the limit looks like a slip. A node takes any name, since a program may make its collection later. */
+  const check = async () => {
+    if (hasNoName()) throw new Error('Name the collections, or empty the field for all collections.');
+    const added = listed()?.filter((name) => !grant?.collections?.includes(name)) ?? [];
+    if (added.every(isListed) || isLater.checked) return;
+    await load();
+    const unknown = added.find((name) => !isListed(name));
+    if (unknown === undefined) return;
+    const alike = collectionNames().find((name) => name.toLowerCase() === unknown.toLowerCase());
+    later.hidden = false;
+    const advice = alike ? `Did you mean ${alike}?` : 'Correct the name, or tick the box.';
+    throw new Error(`No listed collection fits ${unknown}. ${advice}`);
+  };
+  return { elements: [right.element, limit, later, grant?.collections && lifted, sentence], value, check };
 }
 
 /** The text of a new token, with a button that copies it. @param {Grant} grant */
@@ -102,7 +139,7 @@ function showToken(grant, more = '') {
     say(about, `${ONCE} Then press Done.`); // a slip on Escape must not lose the token
     return false;
   };
-  window.open(about, text.element, more !== '' && make('p', {}, more), done);
+  window.open(about, text.element, make('p', {}, rightsSentence(grant)), more !== '' && make('p', {}, more), done);
   text.button.focus();
 }
 
@@ -128,13 +165,17 @@ async function makeAndShow(dialog, request, name, before, show) {
 }
 
 /** A dialog that adds a token. @param {string} title @param {HTMLInputElement} name @param {() => object} fields
- * @param {(grant: Grant) => void} show */
-function adding(title, name, fields, show) {
+ * @param {(grant: Grant) => void} show @param {() => Promise<void>} [check] throws if the fields are wrong */
+function adding(title, name, fields, show, check) {
   const taken = new Set(knownTokens().map((grant) => grant.name));
   const request = () => tokenRequest('POST', [], { name: name.value, ...fields() });
   return new ActionDialog(title, 'Make the token', {
     line: () => lineOf(request()),
-    act: (dialog) => makeAndShow(dialog, request(), name.value, taken.has(name.value) ? Infinity : 0, show),
+    act: async (dialog) => {
+      const [checked, before] = [request(), taken.has(name.value) ? Infinity : 0];
+      await check?.();
+      await makeAndShow(dialog, checked, name.value, before, show);
+    },
   });
 }
 
@@ -143,7 +184,7 @@ export function openNewToken() {
   const [right, lifetime] = [rightsFields(), lifetimeField()];
   const more = knownTokens()[0].may === 'manage' ? 'The cluster is still open, so requests need no token yet.' : '';
   const fields = () => ({ ...right.value(), expires_in: lifetime.value() });
-  adding('New token', name, fields, (grant) => showToken(grant, more)).open(
+  adding('New token', name, fields, (grant) => showToken(grant, more), right.check).open(
     make('label', {}, 'Name', name),
     ...right.elements,
     lifetime.element,
@@ -164,6 +205,7 @@ export function openChange(grant) {
   new ActionDialog(isAnyone ? 'Requests without a token' : `Change ${name}`, 'Save', {
     line: () => lineOf(request()),
     act: async (dialog) => {
+      await right.check();
       // A node takes no condition for a token, so the rights are read right before the write.
       const now = isEdited() && (await loadTokens()).find((other) => other.name === name);
       if (now && rightsText(now) !== seen) {

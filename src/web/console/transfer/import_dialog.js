@@ -57,8 +57,6 @@ export class ImportDialog {
     /** What is stored of the file already. */
     this.imported = new ImportedRows('');
     this.recalling = ImportedRows.recall(collection).then((rows) => (this.imported = rows ?? this.imported));
-    /** The last run, if it has left rows. @type {Importer | undefined} */
-    this.unfinished = undefined;
     this.skips = make('input', { type: 'checkbox', checked: true, onchange: () => this.chooseSkipping() });
     this.skipsLabel = make('label', { class: 'check', hidden: true });
     this.state = make('p', { class: 'about', role: 'status' });
@@ -167,14 +165,13 @@ export class ImportDialog {
 
   startAfresh() {
     this.imported = new ImportedRows(this.name);
-    this.unfinished = undefined;
   }
 
   showImported() {
-    const { length } = this.imported.hashes;
+    const { count } = this.imported;
     this.skips.checked = true;
-    this.skipsLabel.hidden = length === 0;
-    const text = `Skip the ${documents(length)} that you have just imported from this ${this.name ? 'file' : 'text'}`;
+    this.skipsLabel.hidden = count === 0;
+    const text = `Skip the ${documents(count)} that you have just imported from this ${this.name ? 'file' : 'text'}`;
     fill(this.skipsLabel, this.skips, text);
     this.showLine();
   }
@@ -242,13 +239,12 @@ export class ImportDialog {
     }
   }
 
-  /** The user may have undone the last run at a terminal, and its rows must then not be skipped. */
+  /** The user may have undone a run at a terminal, and its rows must then not be skipped. */
   async forgetUndoneRows() {
     this.start.disabled = this.dryRun.disabled = true; // a second click would begin a second run
-    if (await this.imported.areGone(this.collection)) {
-      this.startAfresh();
-      this.showImported();
-    }
+    const wasSkipping = this.skips.checked;
+    if (await this.imported.forgetUndone(this.collection)) this.showImported();
+    this.skips.checked = wasSkipping;
     this.start.disabled = this.dryRun.disabled = !this.isReady;
   }
 
@@ -264,7 +260,6 @@ export class ImportDialog {
       await this.forgetUndoneRows();
       if (!this.skips.checked) this.startAfresh();
       importer = this.newImporter(this.imported);
-      if (this.unfinished) importer.continueFrom(this.unfinished);
     }
     const isComplete = await this.send(importer, 'store', 'Done.');
 
@@ -274,22 +269,21 @@ export class ImportDialog {
     this.imported.keep(this.collection, isFinished);
     this.showImported();
     this.start.disabled = isFinished || !this.isReady;
-    this.unfinished = isFinished ? undefined : importer;
     reloadCounts();
   }
 
   /** Forgets the interrupted import. What it has stored stays. */
   abandon() {
     interrupted.delete(this.collection);
-    this.unfinished = undefined;
     fill(this.state);
     this.showButtons();
     this.showLine();
     this.file.focus();
   }
 
-  /** @param {Importer} importer @param {boolean} isComplete */
-  tellUndo({ totals: { created, replaced }, merges, undo }, isComplete) {
+  /** Each run is a change of its own, since the user may have undone an earlier one.
+   * @param {Importer} importer @param {boolean} isComplete */
+  tellUndo({ counts: { created, replaced }, merges, undo }, isComplete) {
     const changed = `${written(created)} new, ${written(replaced)} ${merges ? 'merged' : 'replaced'}`;
     const stored = documents(created + replaced) + (replaced > 0 ? ` (${changed})` : '');
     const text = isComplete ? `Imported ${stored}.` : 'The import was stopped.';

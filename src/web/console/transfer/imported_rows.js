@@ -38,16 +38,19 @@ export class ImportedRows {
   /** @param {string} name of the file; '' for pasted text */
   constructor(name) {
     this.name = name;
-    /** The id of a row that was stored. @type {string | undefined} */
-    this.someId = undefined;
-    /** @type {number[]} */
-    this.hashes = [];
+    /** Each run can be undone by itself. `someId` is the id of one of its rows.
+     * @type {{hashes: number[], someId?: string}[]} */
+    this.runs = [];
+  }
+
+  get count() {
+    return this.runs.reduce((sum, { hashes }) => sum + hashes.length, 0);
   }
 
   /** Keeps the rows for the collection's next dialog if some are left.
    * @param {string} collection @param {boolean} isFinished */
   keep(collection, isFinished) {
-    if (isFinished || this.someId === undefined) unfinished.delete(collection);
+    if (isFinished || !this.runs.some(({ someId }) => someId)) unfinished.delete(collection);
     else unfinished.set(collection, this);
   }
 
@@ -55,32 +58,33 @@ export class ImportedRows {
    * @param {string} collection */
   static async recall(collection) {
     const rows = unfinished.get(collection);
-    return rows?.someId && !(await rows.areGone(collection)) ? rows : undefined;
+    await rows?.forgetUndone(collection);
+    return rows?.count ? rows : undefined;
   }
 
-  /** Tells whether the rows were deleted or undone since. @param {string} collection */
-  async areGone(collection) {
-    return this.someId !== undefined && !(await stored(collection, this.someId).catch(() => true));
+  /** Forgets the runs whose rows were deleted or undone since. Returns whether there are any.
+   * @param {string} collection */
+  async forgetUndone(collection) {
+    const { runs } = this;
+    const remain = await Promise.all(runs.map(({ someId }) => !someId || stored(collection, someId).catch(() => true)));
+    this.runs = runs.filter((_, n) => remain[n]);
+    return this.runs.length < runs.length;
   }
 
-  /** @param {number} hash of a row that is stored */
-  add(hash) {
-    this.hashes.push(hash);
-  }
-
-  /** Generated ids ascend, so the greatest one belongs to the import that has just ended. @param {string} collection */
-  async noteNewest(collection) {
+  /** Notes the rows that a run has just stored. Generated ids ascend, so the greatest one belongs to that run.
+   * @param {string} collection @param {number[]} hashes */
+  async add(collection, hashes) {
     /** @type {Pairs} */
     const query = [['sort', '-id'], ['limit', '1'], ['fields', 'id'], ['count', 'false']];
     const newest = await askList(collection, query, { isQuiet: true, isOptional: true }).catch(() => undefined);
-    this.someId = JSON.parse(newest?.text ?? '[]')[0]?.id.toString() ?? this.someId;
+    this.runs.push({ hashes, someId: JSON.parse(newest?.text ?? '[]')[0]?.id.toString() });
   }
 
   /** Returns a test for one pass over the file: whether the next row was stored before that pass began.
    * @returns {(hash: number) => boolean} */
   newTest() {
-    if (this.hashes.length === 0) return () => false;
-    const sorted = Float64Array.from(this.hashes).sort();
+    if (this.count === 0) return () => false;
+    const sorted = Float64Array.from(this.runs.flatMap(({ hashes }) => hashes)).sort();
     const found = new Uint32Array(sorted.length + 1); // how often, at the first position of each hash
     return (hash) => {
       const first = positionOf(sorted, hash);

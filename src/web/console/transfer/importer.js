@@ -65,7 +65,6 @@ export class Importer {
     this.imported = imported;
     this.key = newKey();
     this.undo = new Undo(collection);
-    this.earlierTotals = { created: 0, replaced: 0 };
 
     /** Each document stands in the line that has its number, so the node's results and messages have those numbers. */
     this.body = new LongText();
@@ -89,18 +88,6 @@ export class Importer {
     this.faults = [];
     /** The rejected rows, as a file that can be corrected and imported again. */
     this.refused = new LongText();
-  }
-
-  /** Makes this run a part of an earlier one's change, so that one undo takes back both. @param {Importer} earlier */
-  continueFrom({ undo, totals }) {
-    this.undo = undo;
-    this.earlierTotals = totals;
-  }
-
-  /** What the whole change has stored. */
-  get totals() {
-    const { counts, earlierTotals: earlier } = this;
-    return { created: earlier.created + counts.created, replaced: earlier.replaced + counts.replaced };
   }
 
   /** How many rejected rows have had their results in lost responses. */
@@ -189,8 +176,8 @@ export class Importer {
       throw error;
     }
 
-    this.newRows.forEach((hash, number) => this.failures.has(number) || this.imported.add(hash));
-    if (hasNewRows && this.counts.created > 0) await this.imported.noteNewest(collection);
+    const hashes = this.newRows.filter((_, number) => !this.failures.has(number));
+    if (hashes.length > 0 && this.counts.created > 0) await this.imported.add(collection, hashes);
   }
 
   /** Repeats the request until its summary arrives, and returns that. @param {Pairs} query @param {Asking} request */

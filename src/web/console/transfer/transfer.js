@@ -1,6 +1,7 @@
 // The windows for what concerns a whole collection: import and export.
 
 import { withDialogs } from '../frame/with_dialogs.js';
+import { csvQueries } from '../relations/parent_fields.js';
 import { curl } from '../shared/curl.js';
 import { CurlLine } from '../shared/curl_line.js';
 import { Dialog } from '../shared/dialog.js';
@@ -8,7 +9,7 @@ import { button, fill, make } from '../shared/dom.js';
 import { here } from '../shared/nodes.js';
 import { tell } from '../shared/notices.js';
 import { ask, messageOf, pathOf } from '../shared/request.js';
-import { queryText, withValue } from '../shared/route.js';
+import { queryText } from '../shared/route.js';
 import { hasMatch } from '../shared/search.js';
 import { sizeOf } from '../shared/written.js';
 
@@ -26,24 +27,28 @@ function formatCard(name, text, start, line, option) {
 }
 
 /** NDJSON has whole documents, so that it can be imported again. CSV is for reading, and follows the table.
- * @param {string} collection @param {ExportedView} view */
-export function openExport(collection, { filters, order, fields, areChosen }) {
+ * @param {import('../shared/fields.js').Fields} fields @param {ExportedView} view */
+export function openExport(fields, view) {
+  const { collection } = fields;
+  const { filters, areChosen } = view;
   const window = new Dialog(`Export ${collection}`, 'transfer');
   const state = make('p', { class: 'about', role: 'status' });
   // The default columns come from one page, so they may lack fields of other documents.
   const asShown = make('input', { type: 'checkbox', checked: areChosen, onchange: () => showLines() });
   const wholePath = pathOf(collection) + queryText(filters);
-  const tablePath = () =>
-    pathOf(collection) + queryText(withValue([...filters, ...order], 'fields', asShown.checked ? fields : ''));
+  const queries = csvQueries(fields, view, window.closing.signal);
+  const tablePath = async () => pathOf(collection) + queryText((await queries)[asShown.checked ? 'asShown' : 'whole']);
   const [wholeLine, tableLine] = [new CurlLine(), new CurlLine('The CSV export with curl')];
-  const showLines = () => {
+  const showLines = async () => {
     wholeLine.show(curl(here().url + wholePath, { headers: { Accept: NDJSON }, options: ['-o', 'documents.ndjson'] }));
-    tableLine.show(curl(here().url + tablePath(), { headers: { Accept: CSV }, options: ['-o', 'documents.csv'] }));
+    const url = here().url + (await tablePath());
+    tableLine.show(curl(url, { headers: { Accept: CSV }, options: ['-o', 'documents.csv'] }));
   };
-  const download = async (/** @type {string} */ path, /** @type {string} */ type, /** @type {string} */ name) => {
+  /** @param {string | Promise<string>} path @param {string} type @param {string} name */
+  const download = async (path, type, name) => {
     for (const start of starts) start.disabled = true;
     try {
-      save(await fetched(path, type, window.closing.signal, (text) => fill(state, text)), name);
+      save(await fetched(await path, type, window.closing.signal, (text) => fill(state, text)), name);
       window.close();
       tell(`Downloading ${name}.`);
     } catch (error) {
@@ -68,10 +73,11 @@ export function openExport(collection, { filters, order, fields, areChosen }) {
 
 /** All of an answer; from the beginning again if its node is lost. The browser keeps a blob outside the page's memory,
  * and a large one on disk. @param {string} path @param {string} type
- * @param {AbortSignal} signal @param {(text: string) => void} say @returns {Promise<Blob>} */
-export async function fetched(path, type, signal, say) {
+ * @param {AbortSignal} signal @param {(text: string) => void} say @param {Record<string, string>} [headers]
+ * @returns {Promise<Blob>} */
+export async function fetched(path, type, signal, say, headers = {}) {
   for (let turn = 1, fieldsSince = 0; ; turn++) {
-    const response = await ask(path, { headers: { Accept: type }, signal, fieldsSince });
+    const response = await ask(path, { headers: { ...headers, Accept: type }, signal, fieldsSince });
     fieldsSince ||= Number(response.headers.get('Coracle-Revision'));
     let bytes = 0;
     const counter = new TransformStream({
