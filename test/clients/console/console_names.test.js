@@ -134,7 +134,7 @@ test('a filter takes the name that is shown, and an id as before', OPTIONS, asyn
   await add('or', 'who', 'is named', '2');
   await shows(page, ['1', '5']);
   await add('or', 'id', 'is', '3');
-  await see(page, 'an alternative only to other conditions on names');
+  await see(page, 'an alternative only to other conditions on parents');
 
   for (const [query, message] of [
     ['id:eq:or=3&who:named:or=Ann', 'an alternative only to other'],
@@ -288,15 +288,15 @@ test("a reference sorts by the parents' names, and a summary groups by their fie
   await page.goto(urlOf('shifts?group=hours&sum=hours'));
   await label(page, 'Group by').selectOption({ label: 'who.city' });
   await group('all', 60, 120).waitFor();
-  for (const [cells, ids, chip] of [
-    [['Cork', 24, 48], of(zoeAlm, zoeAsh), 'who.city is Cork'],
-    [['"10"', 12, 24], of(abe), 'who.city is "10"'],
-    [['null', 12, 24], of(bo), 'who.city is null'],
-    [['no value', 12, 24], of(nobody), 'who.city does not exist'],
+  for (const [cells, ids, sentences] of [
+    [['Cork', 24, 48], of(zoeAlm, zoeAsh), ['who.city is Cork']],
+    [['"10"', 12, 24], of(abe), ['who.city is "10"']],
+    [['null', 12, 24], of(bo), ['who.city is null or missing', 'who.city exists']],
+    [['no value', 12, 24], of(nobody), ['who.city does not exist']],
   ]) {
     await group(...cells).click();
     await shows(page, ids.sort((a, b) => a - b));
-    assert.deepEqual(await chips(page), [chip]);
+    assert.deepEqual(await chips(page), sentences);
     await group('all', ...cells.slice(1)).waitFor();
     await page.goBack();
     await group('all', 60, 120).waitFor();

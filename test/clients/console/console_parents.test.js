@@ -213,6 +213,18 @@ test("an open list shows a parent's new name and order", OPTIONS, async (t) => {
   await link(row(page, '1'), 'Ada').waitFor();
 });
 
+test('empty cells come last in both directions, also in an export', OPTIONS, async (t) => {
+  await fill('tasks', [{ id: 1, due: null }, { id: 2, due: '2027-02-01' }, { id: 3 }, { id: 4, due: '2027-01-01' }]);
+  const page = await open(t, urlOf('tasks'));
+  await press(page, 'due');
+  await shows(page, ['4', '2', '1', '3']);
+  await picture(page, 'nulls-last');
+  await pick(page, 'Export');
+  assert.deepEqual((await csvOf(page)).slice(1).map((line) => line[0]), ['4', '2', '1', '3']);
+  await press(page, 'due');
+  await shows(page, ['2', '4', '1', '3']);
+});
+
 test('"Change all" and "Delete all" take the rows that a filter on a parent shows', OPTIONS, async (t) => {
   const page = await open(t, urlOf('stays?guest.city:ne=Leeds'));
   await pick(page, 'Change all 3');
@@ -226,7 +238,6 @@ test('"Change all" and "Delete all" take the rows that a filter on a parent show
   await pick(page, 'Delete all 3');
   await see(dialog(page), 'guest.city is not Leeds');
   await button(page, 'Delete 3 documents').waitFor();
-  await picture(page, 'delete-by-parent');
   await send('PATCH', 'guests/3', { city: 'Leeds' });
   await send('PATCH', 'guests/1', { city: 'Cork' });
   await press(page, 'Delete 3 documents');

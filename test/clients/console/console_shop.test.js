@@ -65,7 +65,8 @@ test('a second import sends only the rows that the first has not stored', OPTION
   await send('POST', 'twice_customers', { name: 'Cy' });
   await runImport(page, '4 documents read: 1 new, 2 skipped, 1 rejected.');
   await press(dialog(page), 'Close');
-  await see(page, 'Imported 3 documents.');
+  await see(page, 'Imported 1 document.');
+  await see(page, 'Earlier changes (1)');
 
   const again = async (text, cell) => {
     await pick(page, 'Import');
@@ -91,6 +92,32 @@ test('a second import sends only the rows that the first has not stored', OPTION
   await undo(page);
   await paste(page, 'customerId,item\n1,keel\n2,pennant', 'pennant');
   await runImport(page, '2 documents read: 2 new.');
+});
+
+test('each run of an import has its own count and undo', OPTIONS, async (t) => {
+  await makeOrders('runs');
+  const page = await view(t, 'runs');
+  await pick(page, 'Import');
+  await paste(page, 'id,customerId,item\n1,1,oar\n2,2,sail\n3,9,rope', 'rope');
+  await runImport(page, '3 documents read: 2 new, 1 rejected.');
+  await undo(page);
+  await paste(page, 'id,customerId,item\n1,1,oar\n2,2,sail\n3,2,mast', 'mast');
+  await runImport(page, '3 documents read: 3 new.');
+  await press(dialog(page), 'Close');
+  await see(page, 'Imported 3 documents.');
+  await undo(page);
+  assert.deepEqual(await send('GET', 'runs'), []);
+
+  // The rows of the first run are still skipped after the second was undone.
+  await pick(page, 'Import');
+  await paste(page, 'customerId,item\n1,oar\n3,sail\n9,rope', 'rope');
+  await runImport(page, '3 documents read: 1 new, 2 rejected.');
+  await send('POST', 'runs_customers', { name: 'Cy' });
+  await runImport(page, '3 documents read: 1 new, 1 skipped, 1 rejected.');
+  await undo(page);
+  await paste(page, 'customerId,item\n1,oar\n3,sail\n2,mast', 'mast');
+  await runImport(page, '3 documents read: 2 new, 1 skipped.');
+  assert.deepEqual(await valuesOf('runs?sort=item', 'item'), ['mast', 'oar', 'sail']);
 });
 
 test('an import whose outcome is unknown continues, and stores no row twice', OPTIONS, async (t) => {

@@ -48,7 +48,7 @@ test('"Change all" names all rows that would not fit, and changes none', OPTIONS
 test('prices change by a percentage, exactly and rounded to their digits', OPTIONS, async (t) => {
   const page = await view(t, 'c/products?id:in=1,3,9');
   await pick(page, 'Change all 3');
-  await fillForm(page, 'Change by a percentage', { Field: 'price', Percent: '10' });
+  await fillForm(page, 'Add a percentage', { Field: 'price', Percent: '10' });
   await see(dialog(page), 'Multiplies price by 1.1, and rounds it to 2 decimal places.');
   await picture(page, 'percentage');
   await examine(page, 'a percentage');
@@ -65,7 +65,7 @@ test('prices change by a percentage, exactly and rounded to their digits', OPTIO
     ['-101', 'cannot fall by more than 100 percent'],
     ['2,5', 'Enter a percentage'],
   ]) {
-    await fillForm(page, 'Change by a percentage', { Field: 'stock', Percent: percent });
+    await fillForm(page, 'Add a percentage', { Field: 'stock', Percent: percent });
     await see(dialog(page), words);
   }
 });
@@ -77,7 +77,7 @@ test('a percentage leaves null alone, refuses text, and asks for unknown digits'
   await send('PUT', 'fees/5', `{${JSON.stringify(field)}:9007199254740993}`);
   const page = await view(t, 'c/fees');
   await pick(page, 'Change all 5');
-  await fillForm(page, 'Change by a percentage', { Field: field, Percent: '100' });
+  await fillForm(page, 'Add a percentage', { Field: field, Percent: '100' });
   await see(dialog(page), 'Enter the decimal places');
   await type(page, 'Decimal places', '0');
   await press(page, 'Change 5 documents');
@@ -86,14 +86,14 @@ test('a percentage leaves null alone, refuses text, and asks for unknown digits'
   await press(dialog(page), 'Cancel');
 
   await pick(page, 'Change all 4');
-  await fillForm(page, 'Change by a percentage', { Field: field, Percent: '100', 'Decimal places': '0' });
+  await fillForm(page, 'Add a percentage', { Field: field, Percent: '100', 'Decimal places': '0' });
   await press(page, 'Change 4 documents');
   await see(page, 'Changed 2 of 4 documents.');
   assert.match(await textOf('fees/5'), /:18014398509481986[,}]/);
 
   for (const id of ['1', '2', '3']) await row(page, id).getByRole('checkbox').check();
   await page.getByRole('button', { name: /^Change/ }).click();
-  await fillForm(page, 'Change by a percentage', { Field: field, Percent: '-25', 'Decimal places': '0' });
+  await fillForm(page, 'Add a percentage', { Field: field, Percent: '-25', 'Decimal places': '0' });
   await press(page, 'Change 3 documents');
   await see(page, 'Changed 1 of 3 documents.');
   assert.deepEqual(await valuesOf('fees?id:lte=3', field), [2999, null, undefined]);

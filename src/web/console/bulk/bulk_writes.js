@@ -7,8 +7,7 @@
 //
 // Chosen rows, and edits such as an increment, go in transactions. Each write is conditional on a revision, and each
 // transaction has an idempotency key. So every document is changed once, whichever node dies. The matches of a ranked
-// search or of a condition on parents go in transactions too. A change by filter refuses `match`, and takes `$has` only
-// for some references.
+// search go in transactions too, because a change by filter refuses `match`. So do those of a `$has` that it refuses.
 //
 // A node refuses a change whose filter selects too much, or whose patch fails on a match. But it checks each request by
 // itself, and cannot see the filter behind a transaction. So the console first asks for a dry run of all parts.
@@ -18,6 +17,7 @@
 // begins with the children, since its null would hide that somebody else has given a row another parent.
 
 import { editsOf } from '../editor/edits.js';
+import { withFilters } from '../relations/name_filters.js';
 import { idIn } from '../relations/names.js';
 import { curl } from '../shared/curl.js';
 import { declarationsOf } from '../shared/declarations.js';
@@ -26,8 +26,8 @@ import { pointerTo, read } from '../shared/json.js';
 import { askList, filterFor, firstForFilter, rowsOf } from '../shared/list.js';
 import { here } from '../shared/nodes.js';
 import { ask, newKey, pathOf, Problem, write } from '../shared/request.js';
-import { queryText } from '../shared/route.js';
-import { isOnlyForLists } from '../shared/search.js';
+import { queryText, valueOf, withValue } from '../shared/route.js';
+import { hasMatch, isOnlyForLists } from '../shared/search.js';
 import { written } from '../shared/written.js';
 
 /** @typedef {import('../shared/declarations.js').Reference} Reference */
@@ -72,11 +72,22 @@ export function curlByFilter(collection, filters, limit, edit) {
  * @param {Edit} edit @param {{change?: WholeChange, fieldsSince?: number}} request
  * @returns {Promise<{changed: number, headers: Headers}>} */
 async function changeByFilter(collection, filters, ids, edit, request) {
-  const { path, method } = requestByFilter(collection, [...filters, ['filter', 'body']], 'all', edit);
-  const body = `{"filter":{"id":{"in":[${ids.join()}]}}${edit.json ? `,"patch":${edit.json}` : ''}}`;
+  const { path, method } = requestByFilter(collection, withValue(filters, 'filter', 'body'), 'all', edit);
+  const filter = valueOf(withFilters(filters, [`{"id":{"in":[${ids.join()}]}}`]), 'filter');
+  const body = `{"filter":${filter}${edit.json ? `,"patch":${edit.json}` : ''}}`;
   const headers = { ...PREFERENCES, 'Content-Type': 'application/json' };
   const response = await ask(path, { ...request, method, body, headers, isOnce: true });
   return { changed: (await response.json()).changed, headers: response.headers };
+}
+
+/** Whether a change by filter takes these filters. The node has the rules for `$has`, so a dry run finds that out.
+ * @param {string} collection @param {Pairs} filters @param {string[]} ids of the matches @param {boolean} isDelete */
+export async function takesFilters(collection, filters, ids, isDelete) {
+  if (!isOnlyForLists(filters)) return true;
+  if (hasMatch(filters) || ids.length === 0) return false;
+  const edit = { json: isDelete ? undefined : '{}', isRepeatable: true, words: '' };
+  const trial = changeByFilter(collection, [...filters, ['dry_run', 'true']], ids.slice(0, 1), edit, {});
+  return trial.then(() => true, () => false);
 }
 
 /** @param {Row} row */

@@ -11,11 +11,11 @@ import { button, fill, make, say, set } from '../shared/dom.js';
 import { count } from '../shared/list.js';
 import { tell } from '../shared/notices.js';
 import { hasCode, leaderLink, mayHaveHappened, messageOf, Problem } from '../shared/request.js';
-import { isOnlyForLists } from '../shared/search.js';
+import { hasJoin } from '../shared/search.js';
 import { Undo } from '../shared/undo_line.js';
 import { UndoOutlook } from '../shared/undo_outlook.js';
 import { written } from '../shared/written.js';
-import { curlByFilter, curlForRows, FilterRequests, matchingIds, Transactions } from './bulk_writes.js';
+import { curlByFilter, curlForRows, FilterRequests, matchingIds, takesFilters, Transactions } from './bulk_writes.js';
 import { DeleteEffects } from './delete_effects.js';
 import { PatchForm } from './patch_form.js';
 
@@ -58,6 +58,8 @@ export class ChangeDialog {
     this.count = target.rows?.length;
     /** The ids of the matches in that count, as JSON. @type {string[]} */
     this.ids = [];
+    /** A change by filter takes the target's filters. */
+    this.takesFilters = false;
     /** The number of matches beyond that count. */
     this.excess = 0;
     this.undo = new Undo(this.collection, this.outlook);
@@ -114,7 +116,12 @@ export class ChangeDialog {
 
   /** Whether requests by filter make the change, and not a series of transactions. */
   isByFilter() {
-    return !this.target.rows && this.edit().isRepeatable && !isOnlyForLists(this.filters);
+    return this.fitsOneRequest() && this.edit().isRepeatable;
+  }
+
+  /** A delete in parts takes no `$has`. */
+  fitsOneRequest() {
+    return this.takesFilters && !(hasJoin(this.filters) && this.effects.isInParts);
   }
 
   get asking() {
@@ -122,7 +129,9 @@ export class ChangeDialog {
   }
 
   async recount() {
-    this.ids = await matchingIds(this.collection, this.filters, this.asking);
+    const ids = await matchingIds(this.collection, this.filters, this.asking);
+    this.takesFilters = await takesFilters(this.collection, this.filters, ids, !this.form);
+    this.ids = ids;
     this.count = this.ids.length;
     this.requests = undefined;
     this.show();
@@ -211,11 +220,12 @@ export class ChangeDialog {
 
   showLine() {
     const { collection, count: n, target } = this;
+    const isClaim = n === 1 && hasJoin(this.filters); // limit=1 makes a claim, which takes no $has
     let line = '';
     try {
       this.updateOutlook();
       if (target.rows) line = curlForRows(collection, target.rows, this.edit());
-      else if (n && !isOnlyForLists(this.filters)) line = curlByFilter(collection, this.filters, n, this.edit());
+      else if (n && this.fitsOneRequest() && !isClaim) line = curlByFilter(collection, this.filters, n, this.edit());
     } catch {
       // The form is incomplete, which preview() says.
     }

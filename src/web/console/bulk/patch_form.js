@@ -15,7 +15,7 @@ const ACTIONS = {
   set: ['Set a field', 'field', 'value'],
   remove: ['Remove a field', 'field'],
   increment: ['Add to a number', 'field', 'value'],
-  percentage: ['Change by a percentage', 'field', 'percent', 'digits'],
+  percentage: ['Add a percentage', 'field', 'percent', 'digits'],
   include: ['Add to an array', 'field', 'value'],
   exclude: ['Remove from an array', 'field', 'value'],
   expire: ['Set the time to live', 'seconds'],

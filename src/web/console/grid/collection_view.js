@@ -17,7 +17,7 @@ import { follow, publish } from '../shared/feed.js';
 import { Fields, itemsOf, unquoted } from '../shared/fields.js';
 import { Filters } from './filters.js';
 import { iconButton } from '../shared/icons.js';
-import { askRows, changedRow, count, filterFor, firstForFilter, ROWS, sortFor } from '../shared/list.js';
+import { askRows, changedRow, count, filterFor, firstForFilter, inChosenOrder, ROWS, sortFor } from '../shared/list.js';
 import { Menu } from '../shared/menu.js';
 import { tell } from '../shared/notices.js';
 import { withCurrentNames } from './old_names.js';
@@ -158,7 +158,7 @@ export class CollectionView {
     // An export sorts only so many documents, so a large one is in the order of numeric ids only on request.
     const asked = valueOf(query, 'sort') ?? '';
     const sort = loaded?.order.isSmall ? sortFor(asked, loaded.order) : asked;
-    const order = sorted([], sort, asked && valueOf(query, 'collation'));
+    const order = inChosenOrder([], sort, query);
     const areChosen = Boolean(valueOf(query, 'columns'));
     return { filters: this.conditions, order, columns: this.fieldColumns, areChosen };
   }
@@ -170,7 +170,7 @@ export class CollectionView {
     const { columns } = this.table;
     const list = this.loaded?.query;
     if (!list && query.some((pair) => isOnParent(conditionOf(pair), this.fields))) return '';
-    let pairs = list ?? sorted(this.conditions, valueOf(query, 'sort'), valueOf(query, 'collation'));
+    let pairs = list ?? inChosenOrder(this.conditions, valueOf(query, 'sort') ?? '', query);
     pairs = withValue(pairs, 'offset', valueOf(query, 'offset'));
     if (valueOf(query, 'columns')) pairs = withValue(pairs, 'fields', listOf(this.fieldColumns));
     return pathOf(this.name) + queryText(withValue(pairs, 'with', columns.includes(TTL) ? 'expires_in' : ''));

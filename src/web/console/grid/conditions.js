@@ -107,19 +107,26 @@ export function mistakeInPath(path, fields) {
   return `${first} has no fields. To filter by a field of a parent, first declare ${first} as a reference.`;
 }
 
+/** @param {Condition} condition of two fields @param {import('../shared/fields.js').Fields} fields */
+function mistakeInComparison({ path, value }, fields) {
+  if (fields.throughReference(path) || fields.throughReference(value)) return NO_FIELD_COMPARISON;
+  return fields.known.has(fields.pathFor(value)) ? undefined : `There is no field ${value}.`;
+}
+
+/** No value equals an object. @param {string} path @param {import('../shared/fields.js').Fields} fields */
+function adviceOnObject(path, fields) {
+  const inner = [...fields.plainPaths(), ...fields.parentPaths()].find((one) => one.startsWith(`${path}.`));
+  return `${labelOf(path)} is an object. Name one of its fields${inner ? `, such as ${inner}` : ''}.`;
+}
+
 /** A node compares with any value as a text, so with "is not" each of these mistakes would match all documents.
  * @param {Condition} condition @param {import('../shared/fields.js').Fields} fields */
 export function mistakeInValue(condition, fields) {
   const { path, operator, value } = condition;
-  if (takesField(operator) && [path, value].some((one) => fields.throughReference(one))) return NO_FIELD_COMPARISON;
-  if (takesField(operator)) return fields.known.has(fields.pathFor(value)) ? undefined : `There is no field ${value}.`;
+  if (takesField(operator)) return mistakeInComparison(condition, fields);
   const hasNames = showsNames(path, fields);
   if (NAME_OPERATORS.has(operator) || (hasNames && Object.hasOwn(FOR_NAMES, operator))) return undefined;
-  // No value equals an object.
-  const inner = fields.hasOnly(path, 'object') && fields.plainPaths().find((one) => one.startsWith(`${path}.`));
-  if (inner && value !== 'null') return `${labelOf(path)} is an object. Name one of its fields, such as ${inner}.`;
-  if (fields.hasOnly(path, 'object') && fields.throughReference(path) && value !== 'null')
-    return `${labelOf(path)} is an object. Name one of its fields.`;
+  if (fields.hasOnly(path, 'object') && value !== 'null') return adviceOnObject(path, fields);
   const inTime = mistakeInTime(condition, fields.at(path));
   if (inTime) return inTime;
   if (QUOTED.test(value) || looksLikeJson(value)) return undefined;

@@ -54,11 +54,11 @@ export class Summary {
     this.refresher = new Refresher((signal) => this.load(signal));
     const choose = () =>
       this.go(this.by.value, [this.sum.value, this.sum.value && this.times.value, this.distinct.value]);
-    const select = (/** @type {string} */ name) => make('select', { id: `summary-${name}`, onchange: choose });
-    this.by = select('by');
-    this.sum = select('sum');
-    this.times = select('times');
-    this.distinct = select('distinct');
+    const choice = (/** @type {string} */ name) => make('select', { id: `summary-${name}`, onchange: choose });
+    this.by = choice('by');
+    this.sum = choice('sum');
+    this.times = choice('times');
+    this.distinct = choice('distinct');
     this.state = make('p', { role: 'status' });
     this.outdated = make('p', { hidden: true }, 'Documents have changed since.');
     this.table = make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The groups' });

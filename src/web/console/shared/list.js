@@ -123,14 +123,21 @@ export function sortFor(sort, { kind, isSmall, index }) {
   return isSmall && !/^-?id$|,/.test(sort) ? `${sort},id` : sort;
 }
 
+/** Returns the query with the order that the user has chosen. Empty cells come last, whether `null` or missing.
+ * @param {Pairs} query @param {string} sort as it is sent @param {Pairs} address */
+export function inChosenOrder(query, sort, address) {
+  const chosen = valueOf(address, 'sort') ?? '';
+  const ordered = sorted(query, sort, chosen && valueOf(address, 'collation'));
+  return withValue(ordered, 'nulls', /^(-?id)?$/.test(chosen) ? '' : 'last');
+}
+
 /** Loads a page. @param {string} collection @param {Pairs} address with the filters as they are sent
  * @param {IdOrder} order @param {AbortSignal} signal
  * @param {(sort: string) => Promise<JoinedOrder>} withJoins returns the order to send @returns {Promise<Page>} */
 export async function loadInOrder(collection, address, order, signal, withJoins) {
   const filters = conditionsOf(address);
   const { sort, join } = await withJoins(sortFor(valueOf(address, 'sort') ?? '', order));
-  const joined = withValue(filters, 'join', join);
-  const query = sorted(joined, sort, valueOf(address, 'sort') && valueOf(address, 'collation'));
+  const query = inChosenOrder(withValue(filters, 'join', join), sort, address);
   if (order.kind === 'digits' && order.isSmall && /^(-?id)?$/.test(sort)) {
     const page = await loadByDigits(collection, address, signal);
     if (page) return { ...page, order, query };

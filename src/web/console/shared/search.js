@@ -9,7 +9,7 @@ export const hasMatch = (query) => query.some(([name]) => name === 'match');
  * @param {Pairs} query as it is sent */
 export const hasJoin = (query) => query.some(([name]) => name === 'filter');
 
-/** Whether only a list takes these filters. Bulk updates and the change feed refuse `match` and `$has`.
+/** Whether only a list is sure to take these filters. The change feed refuses `match` and `$has`.
  * @param {Pairs} query as it is sent */
 export const isOnlyForLists = (query) => hasMatch(query) || hasJoin(query);
 
