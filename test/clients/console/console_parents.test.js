@@ -179,6 +179,7 @@ test('a summary counts distinct values, also of parents', OPTIONS, async (t) => 
   await label(page, 'Count distinct').selectOption('customerId');
   await hasGroup(page, 'open', waiting.length, distinct(waiting, ({ customerId }) => customerId));
   await hasGroup(page, 'all', 24, distinct(orders, ({ customerId }) => customerId));
+  await link(page, 'Ada').first().waitFor();
   await picture(page, 'count-distinct');
 
   await label(page, 'Count distinct').selectOption('customerId.city');
@@ -243,4 +244,17 @@ test('"Change all" and "Delete all" take the rows that a filter on a parent show
   await press(page, 'Delete 3 documents');
   await see(page, 'Deleted 2 of 3 documents.');
   assert.deepEqual(await idsOf('stays'), ['1', '3']);
+});
+
+test("between tables, the node tests a parent's field again as it deletes", OPTIONS, async (t) => {
+  const page = await open(t, urlOf('orders?customerId.city:eq=Leeds'));
+  await pick(page, 'Delete all 6');
+  await see(dialog(page), '-X DELETE');
+  await picture(page, 'delete-by-parent');
+  const isDelete = ({ searchParams }) => searchParams.get('filter') === 'body' && !searchParams.has('dry_run');
+  await page.route(isDelete, (route) => send('PATCH', 'customers/1', { city: 'York' }).then(() => route.continue()));
+  await press(page, 'Delete 6 documents');
+  await see(page, 'Deleted 3 documents. Of the 6 counted, 3 no longer matched.');
+  assert.deepEqual(await ordersWhere('parent.city:in=Leeds,York&sort=id'), ['1', '8', '19']);
+  await see(page, '0 of 21 documents');
 });
