@@ -257,4 +257,10 @@ test("between tables, the node tests a parent's field again as it deletes", OPTI
   await see(page, 'Deleted 3 documents. Of the 6 counted, 3 no longer matched.');
   assert.deepEqual(await ordersWhere('parent.city:in=Leeds,York&sort=id'), ['1', '8', '19']);
   await see(page, '0 of 21 documents');
+
+  await page.goto(urlOf('orders?customerId.city:eq=York'));
+  await pick(page, 'Delete all 3');
+  await see(dialog(page), '"York"');
+  assert.equal(JSON.parse(await runLine(dialog(page))).changed, 3);
+  assert.equal((await idsOf('orders')).length, 18);
 });

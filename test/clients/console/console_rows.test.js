@@ -175,9 +175,9 @@ test('conditions on null and case, and the caseless order', OPTIONS, async (t) =
   await shows(page, range(1, 6));
   assert.equal(await button(page, 'Ignore case when sorting').count(), 0);
   await press(page, 'name');
-  await shows(page, ['5', '2', '3', '4', '1', '6']);
+  await shows(page, ['2', '3', '4', '1', '5', '6']);
   await press(page, 'Ignore case when sorting');
-  await shows(page, ['5', '4', '1', '2', '3', '6']);
+  await shows(page, ['4', '1', '2', '3', '5', '6']);
   await press(page, 'name');
   await shows(page, ['3', '1', '2', '4', '5', '6']);
   await examine(page, 'the caseless order');

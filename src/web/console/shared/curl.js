@@ -35,7 +35,7 @@ export function curl(url, { method = 'GET', json, headers = {}, options = [] } =
   for (const [name, value] of Object.entries(headers)) words.push('-H', quote(`${name}: ${value}`));
   // Nobody could read a filter as JSON in a URL, so curl does the escaping.
   const [path, query = ''] = url.split('?');
-  const filter = method === 'GET' && query.split('&').find((parameter) => parameter.startsWith('filter='));
+  const filter = json === undefined && query.split('&').find((parameter) => parameter.startsWith('filter='));
   if (!filter) return [...words, ...options, quote(url)].join(' ');
   const rest = query.split('&').filter((parameter) => parameter !== filter).join('&');
   const target = quote(rest ? `${path}?${rest}` : path);
