@@ -2,8 +2,8 @@
 
 import type { Filter, UntypedFilter } from './filters.js';
 import type {
-  AnyCollection, CheckedFilter, Compute, Computed, Deriving, DocumentIn, Joined, JoinedField, JoiningOnly, Joins,
-  Queried, QueriedFilter, Relation,
+  AnyCollection, CheckedFilter, Compute, Computed, Deriving, DocumentIn, Expression, Joined, JoinedField, JoiningOnly,
+  Joins, Queried, QueriedFilter, Relation,
 } from './joins.js';
 import type {
   Checked, CheckedGrouping, CollectionFor, Expands, Found, Grouping, HasModel, HasNoModel, Listing, Model, ModelField,
@@ -542,6 +542,9 @@ export interface Bounds {
 
 /** Without an argument, it adds 1. */
 export function increment(...given: [] | [value: Numeric, bounds?: Bounds | undefined]): Change<'number'>;
+/** Stores the result of an expression, whose paths begin at the top of the document. It may not read another field that
+ *  the same patch changes. A string in it is a path, so convert a user's value with `Number()`. */
+export function compute(expression: Expression): Change<'number'>;
 /** Appends the value to an array, unless it is there. */
 export function include<const V>(value: V): Change<V[]>;
 /** Removes the value from an array. */
@@ -648,6 +651,8 @@ export interface ListOptions<T> extends RankedSearch<T>, Abortable {
   sort?: Order<T> | undefined;
   /** Makes `sort` ignore case and accents. */
   collation?: 'caseless' | undefined;
+  /** Makes `sort` put `null` with the missing values, which come last in both directions. */
+  nulls?: 'last' | undefined;
   /** The default is all documents. */
   limit?: number | undefined;
   offset?: number | undefined;
@@ -668,7 +673,7 @@ export interface PaginateOptions<T> extends Omit<ListOptions<T>, 'offset'> {
 
 export interface LiveOptions<T> extends Search<T>, Pick<ListOptions<T>, 'fields'>, TaskOptions {
   /** Shows only the first matches in this order. They always include their `id`. */
-  window?: Pick<ListOptions<T>, 'sort' | 'collation' | 'limit'>;
+  window?: Pick<ListOptions<T>, 'sort' | 'collation' | 'nulls' | 'limit'>;
 }
 
 export interface List<D> extends AsyncIterable<D> {
@@ -755,11 +760,14 @@ export interface GroupOptions<T> extends RankedSearch<T>, Abortable {
   min?: Some<Field<T>>;
   max?: Some<Field<T>>;
   avg?: Some<Field<T>>;
+  /** Counts the different values other than `null`. */
+  countDistinct?: Some<Field<T>>;
   /** Columns, such as `'-count'` or `'sum.billed'`. */
   sort?: Some<string>;
   /** A filter on the same columns, such as `{ 'sum.billed': gt(100) }`. It applies before `limit` and `offset`. */
   having?: UntypedFilter | undefined;
   collation?: 'caseless';
+  nulls?: 'last' | undefined;
   limit?: number;
   offset?: number;
 }
@@ -773,9 +781,10 @@ export interface Group {
   max: Record<string, Numeric | string | null>;
   /** Averages are floating point. */
   avg: Record<string, number | null>;
+  countDistinct: Record<string, number>;
 }
 
-export interface ChangeAllOptions<T> extends Pick<ListOptions<T>, 'search' | 'sort' | 'collation' | 'signal'> {
+export interface ChangeAllOptions<T> extends Pick<ListOptions<T>, 'search' | 'sort' | 'collation' | 'nulls' | 'signal'> {
   /** Words that must all occur. A blank text or `undefined` throws. */
   q?: string;
   limit?: number | 'all';
@@ -965,6 +974,7 @@ type AndId<O> = [O] extends [never] ? never : O | 'id';
  *  - The commit checks only that the same documents still match, so another client may increment a counter in them.
  *  - The commit has a copy of the patch for each match, and must fit the size limit of a request.
  *  - A filter that selects too much is refused, as it is outside a transaction.
+ *  - A call with `$has` must come before the transaction's writes to any of its collections.
  *  - A read that starts together with such a call does not show its change. Await the change first.
  *  - Calls that start together choose their matches before any of them writes, so two calls can swap values.
  *  - If two calls match one document, they need `combineWrites`, and the later call chooses its matches again after the

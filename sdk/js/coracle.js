@@ -10,6 +10,7 @@ export { Coracle } from './src/client.js';
 export { jsonSchema } from './src/convert.js';
 export { exclude, include, increment, jsonPatch, setTo } from './src/encode.js';
 export { Conflict, CoracleError, Unavailable } from './src/errors.js';
+export { compute } from './src/expressions.js';
 export { ExactNumber } from './src/json.js';
 export { createdAt, defaultNow, renamedFrom, serial, updatedAt, withRemoved } from './src/model.js';
 export {

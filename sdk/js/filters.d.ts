@@ -153,7 +153,7 @@ export type UntypedFilter = Nested<Record<string, unknown> & Record<UsualName, U
 type UntypedRelation = { $has?: Relation | UntypedCondition };
 
 /** All entries must hold. A field takes a value to equal, or operators such as `gt(5)`. A plain object, an array, `null`
- *  or `undefined` throws a TypeError. Bulk updates and deletes, `changes` and `live` take no `$has`. */
+ *  or `undefined` throws a TypeError. `claim`, `changes` and `live` take no `$has`. */
 export type Filter<T> = string extends keyof T ? UntypedFilter : Nested<ByField<Stored<T>> & { $has?: Relation }>;
 
 export {};

@@ -33,25 +33,30 @@ export type Relation = Link & ({ one: AnyCollection } | { many: AnyCollection })
 interface JoinOptions extends Link {
   fields?: Some<string> | undefined;
   sort?: Some<string> | undefined;
+  nulls?: 'last' | undefined;
   /** For each parent. The default is all. */
   limit?: number | undefined;
   join?: Joins | undefined;
 }
 
 /** `one` gives the parent or `null`, `many` all children, `first` the first child or `null`, and `count` their number.
- *  `sum`, `avg`, `min` and `max` give a total of the children's field `of`, which for `sum` and `avg` may be an
- *  expression. Without children, only a sum is not `null`.
+ *  `sum`, `avg`, `min`, `max` and `countDistinct` give a total of the children's field `of`, which for `sum` and `avg`
+ *  may be an expression. Without children, `avg`, `min` and `max` are `null`.
  *  Write `as const` after a join that you keep in a variable, so that its fields are checked. */
 export type Join = JoinOptions & (Naming<'one' | 'many' | 'first' | 'count'> | (Naming<Total> & { of: Expression }));
-type Total = 'sum' | 'avg' | 'min' | 'max';
+type Total = 'sum' | 'avg' | 'min' | 'max' | 'countDistinct';
 type Naming<K extends string> = K extends unknown ? Record<K, AnyCollection> : never;
 /** The results stand in the document, under these names. */
 export type Joins = { readonly [name: string]: Join | false | undefined };
 
-type Arithmetic = 'plus' | 'minus' | 'times' | 'ifNull';
+type Arithmetic = 'plus' | 'minus' | 'times' | 'ifNull' | 'round';
 /** A number, the path of a field, or arithmetic in exact decimals. `minus` has two operands. A missing operand makes
- *  the result `null`, but `ifNull` gives its first operand that is a number. */
-export type Expression = string | Numeric | { readonly [Operator in Arithmetic]?: readonly Expression[] | undefined };
+ *  the result `null`, but `ifNull` gives its first operand that is a number. `round` takes a number and the
+ *  digits to keep. `if` takes a filter without `$has`, the result if that matches, and the result otherwise. */
+export type Expression = string | Numeric | (
+  { readonly [Operator in Arithmetic]?: readonly Expression[] | undefined } &
+  { readonly if?: readonly (UntypedFilter | Expression | null)[] | undefined }
+);
 /** The results stand in the document, under these names. An expression may use joins and earlier results. */
 export type Compute = { readonly [name: string]: Expression | false | undefined };
 
@@ -66,8 +71,8 @@ type OptionOf<P> = 'by' | 'filter' | (
   P extends { count: AnyCollection } ? 'count'
     : P extends Naming<Total> ? Total | 'of'
     : P extends { one: AnyCollection } ? 'one' | 'fields' | 'limit' | 'join'
-    : P extends { first: AnyCollection } ? 'first' | 'fields' | 'sort' | 'join'
-    : 'many' | 'fields' | 'sort' | 'limit' | 'join'
+    : P extends { first: AnyCollection } ? 'first' | 'fields' | 'sort' | 'nulls' | 'join'
+    : 'many' | 'fields' | 'sort' | 'nulls' | 'limit' | 'join'
 );
 
 type ValidPart<D, P, Option = OptionOf<P>> = {
@@ -81,7 +86,7 @@ type ValidPart<D, P, Option = OptionOf<P>> = {
       : P[K]
     : undefined;
 };
-type ValidTotal<P, Of> = P extends Naming<'sum' | 'avg'> ? ValidExpression<NumberField<Related<P>>, Of>
+type ValidTotal<P, Of> = P extends Naming<'sum' | 'avg'> ? ValidExpression<Related<P>, NumberField<Related<P>>, Of>
   : Names<Of, ModelField<Related<P>>>;
 type ValidRelation<D, H> = ValidPart<D, H, 'one' | 'many' | 'by' | 'filter'>;
 type ValidFilters<D, List> = { [I in keyof List]: ValidFilter<D, List[I]> };
@@ -98,12 +103,19 @@ type ValidJoins<D, J> = string extends keyof J ? J : { [K in keyof J]: K extends
 export type Joining<D, J> = {
   join?: (string extends keyof J ? J : J extends ValidJoins<D, J> ? J : Fixed<ValidJoins<D, J>>) | undefined;
 };
-type ValidOperands<Name, List> = { [I in keyof List]: ValidExpression<Name, List[I]> };
-type ValidExpression<Name, E> = E extends string ? Names<E, Name>
+type ValidOperands<D, Name, List> = { [I in keyof List]: ValidExpression<D, Name, List[I]> };
+/** Without `as const`, a variable's operands are no tuple, so nothing tells which of them is the filter. */
+type ValidIf<D, Name, List> = List extends readonly [infer W, infer Then, infer Else]
+  ? readonly [ValidFilter<D, W> & { $has?: never }, ValidExpression<D, Name, Then> | null, ValidExpression<D, Name, Else> | null]
+  : List extends { length: infer Length } ? (number extends Length ? List : never)
+  : List;
+/** `D` is the document that the filter of an `if` tests, and `Name` has the fields that may be operands. */
+type ValidExpression<D, Name, E> = E extends string ? Names<E, Name>
   : E extends Numeric | false | undefined ? E
-  : { [K in keyof E]: K extends Arithmetic ? ValidOperands<Name, E[K]> : never };
+  : { [K in keyof E]: K extends Arithmetic ? ValidOperands<D, Name, E[K]> : K extends 'if' ? ValidIf<D, Name, E[K]> : never };
 type ValidCompute<D, X> = {
-  [K in keyof X]: K extends 'id' ? never : ValidExpression<NumberField<D> | Exclude<keyof X, K>, X[K]>;
+  [K in keyof X]: K extends 'id' ? never
+    : ValidExpression<D & Record<Exclude<keyof X, K>, Numeric | null>, NumberField<D> | Exclude<keyof X, K>, X[K]>;
 };
 type CheckedCompute<D, X> = X extends ValidCompute<D, X> ? X : Fixed<ValidCompute<D, X>>;
 /** The options `join` and `compute`. */
@@ -150,7 +162,7 @@ export type JoinedField<J> = string extends keyof J ? never : FilterField<WithJo
 type ToSeveral = { many: AnyCollection } | { one: AnyCollection; by: `${string}*${string}` };
 type ResultOf<P> = P extends false | undefined ? undefined
   : P extends 'computed' ? Numeric | null
-  : P extends { count: AnyCollection } ? number
+  : P extends Naming<'count' | 'countDistinct'> ? number
   : P extends { sum: AnyCollection } ? Numeric
   : P extends { avg: AnyCollection } ? number | null
   : P extends { of: infer Field } ? Extreme<Related<P>, Field>

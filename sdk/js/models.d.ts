@@ -183,19 +183,20 @@ export type Found<D, F, E, S = false> = S extends true ? { document: Selected<D,
 export type NumberField<D, P = ModelField<D>> = P extends unknown
   ? unknown extends ValueAt<D, P> ? P : [Extract<ElementOf<ValueAt<D, P>>, Numeric>] extends [never] ? never : P
   : never;
-export interface Grouping<D> extends Pick<GroupOptions<any>, 'buckets' | 'collation' | 'limit' | 'offset' | 'q'> {
+export interface Grouping<D> extends Pick<GroupOptions<any>, 'buckets' | 'collation' | 'nulls' | 'limit' | 'offset' | 'q'> {
   by?: Some<ModelField<D> | `${ModelField<D>}:${number}`>;
   sum?: Some<NumberField<D>>;
   avg?: Some<NumberField<D>>;
   min?: Some<ModelField<D>>;
   max?: Some<ModelField<D>>;
+  countDistinct?: Some<ModelField<D>>;
   search?: Some<ModelField<D>> | undefined;
   sort?: Some<string>;
   having?: object | undefined;
 }
 export type RankedGrouping<D> = Grouping<D> & Pick<GroupOptions<any>, 'match' | 'words'>;
 
-type Total = 'sum' | 'avg' | 'min' | 'max';
+type Total = 'sum' | 'avg' | 'min' | 'max' | 'countDistinct';
 type Listed<G, Option> = ElementOf<G[Option & keyof G]> & string;
 type Uncut<P> = P extends `${infer Field}:${number}` ? Field : P;
 type Column<G> = 'count' | `${'' | 'group.'}${Uncut<Listed<G, 'by'>>}` | { [T in Total]: `${T}.${Listed<G, T>}` }[Total];
@@ -203,7 +204,8 @@ type ValidHavings<Name, List> = { [I in keyof List]: ValidHaving<Name, List[I]> 
 type ValidHaving<Name, W> = string extends keyof W ? W : {
   [K in keyof W]: K extends '$not' ? ValidHaving<Name, W[K]>
     : K extends '$and' | '$or' ? ValidHavings<Name, W[K]>
-    : K extends Name ? (K extends 'count' | `${'sum' | 'avg'}.${string}` ? Condition<number, Name> : UntypedCondition)
+    : K extends Name ? (K extends 'count' | `${Exclude<Total, 'min' | 'max'>}.${string}` ? Condition<number, Name>
+      : UntypedCondition)
     : never;
 };
 /** `G` itself, unless it has an unknown option, or names a column that the groups lack. */
@@ -227,6 +229,7 @@ export type ModelGroup<D, G> = { count: number; group: { [P in Listed<G, 'by'> a
   [T in Total & keyof G]: {
     [P in Listed<G, T>]: T extends 'sum' ? Numeric
       : T extends 'avg' ? number | null
+      : T extends 'countDistinct' ? number
       : Extreme<D, P>;
   };
 };
@@ -319,12 +322,12 @@ export interface ModelCollection<D, N> extends HasModel<D, N>, Pick<Collection<N
     show: (documents: Selected<D, Fixed<F>>[], revisions: Map<string, number>) => void,
     options?: Checked<LiveOptions<any>, D, F>,
   ): Task;
-  patchAll(
-    filter: ModelFilter<D>,
+  patchAll<const H = Relation>(
+    filter: CheckedFilter<D, H>,
     changes: ModelPatch<N>,
     options?: Checked<PatchAllOptions<any> & Timestamps, D>,
   ): Promise<number>;
-  deleteAll(filter: ModelFilter<D>, options?: Checked<DeleteAllOptions<any>, D>): Promise<number>;
+  deleteAll<const H = Relation>(filter: CheckedFilter<D, H>, options?: Checked<DeleteAllOptions<any>, D>): Promise<number>;
   claim(
     filter: ModelFilter<D>,
     changes: ModelPatch<N>,

@@ -13,7 +13,8 @@ set(main_suites
   py_sdk_cases py_sdk_values py_sdk_schemas py_sdk_transactions py_sdk_models py_sdk_model_tables py_sdk_model_joins
   py_sdk_model_upsert py_sdk_reports answers openapi tables transactions relations upsert zod console_documents
   console_shop console_warnings console_lint unknown_options operators random_models model_rules
-  model_digits zod_compile zod_oldest zod_versions document_locks py_sdk_python_document_locks)
+  model_digits zod_compile zod_oldest zod_versions document_locks py_sdk_python_document_locks
+  py_sdk_related_changes py_sdk_computed_patches)
 
 # coracle_suite(NAME [MEDIUM] [OLD] [OBSERVED] COMMAND word...) makes the entry clients_NAME, which runs in
 # this folder.

@@ -4,6 +4,7 @@ import { DocumentLocks } from './document_locks.js';
 import { unknownOutcome } from './doubt.js';
 import { copyAsJson, segment } from './encode.js';
 import { hasCode, revisionOf } from './errors.js';
+import { computationsOf } from './expressions.js';
 import { throwAsSingleWrite } from './failures.js';
 import { idForModel, modelOf, reviveDocument } from './model.js';
 import { checkPatched, withUnknownInArrays } from './model_patch.js';
@@ -68,6 +69,16 @@ export function putChecked(db, collection, id, given, options, send) {
   return writeIfUnchanged(db, collection, id, options, write, (conditions) => send(document, conditions));
 }
 
+/** Takes a patch that the client would have to apply itself. In a transaction, a node does that.
+ *  @param {unknown} patch */
+export function refuseComputations(patch) {
+  if (computationsOf(patch).length === 0) return;
+  throw new TypeError(
+    'The model must check the result of this patch, but only a node evaluates compute(). For an integer, round the ' +
+      'result to 0 digits. Otherwise make the patch in a transaction, or use the collection without its model.',
+  );
+}
+
 /** Returns the patch to send for this document, and its result. Throws unless that fits the model.
  *  @param {Collection} collection @param {api.Id} id @param {any} stored or none; it is changed
  *  @param {unknown} patch */
@@ -81,6 +92,7 @@ export function checkPatchOf(collection, id, stored, patch) {
 /** @template R @param {Coracle} db @param {Collection} collection @param {api.Id} id @param {unknown} patch
  *  @param {WriteOptions} options @param {(body: unknown, conditions: WriteOptions) => Promise<R>} send */
 export function patchChecked(db, collection, id, patch, options, send) {
+  refuseComputations(patch);
   const write = async (/** @type {unknown} */ stored, /** @type {WriteOptions} */ conditions) => {
     // If the patch has no document to apply to, the node refuses it.
     const base = isOn(options.ifMissing) ? undefined : stored;

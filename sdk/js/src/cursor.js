@@ -58,8 +58,8 @@ function refuseHiddenOrder({ sort, fields, join, compute }) {
 export async function paginate(db, collection, filter, options) {
   const wanted = listQuery('paginate', collection, filter, options);
   refuseHiddenOrder(wanted.parameters);
-  const { sort, collation, match } = wanted.parameters;
-  const order = `${sort || ''};${collation ?? ''};${match ? 'match' : ''}\n`;
+  const { sort, collation, nulls, match } = wanted.parameters;
+  const order = `${sort || ''};${collation ?? ''};${match ? 'match' : ''}${nulls ? ';nulls' : ''}\n`;
   const cursor = options?.cursor ?? '';
   const after = cursor === '' ? undefined : decodeCursor(cursor, order);
   const read = readOf(pageRequest(wanted, wanted.limit, { after }));

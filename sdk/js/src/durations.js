@@ -1,8 +1,9 @@
 // z.iso.duration() is stored as text, in which "P10D" comes before "P2D". Only the model knows that.
 
 import { namesIn, stepsOfPath } from './encode.js';
+import { filtersIn } from './expressions.js';
 import { COMPARES, operatorsIn } from './filter.js';
-import { locateField } from './joins.js';
+import { encodeDerived, locateField } from './joins.js';
 import { modelOf } from './model.js';
 import { alternativesOf, childSchema, rulesOf, searchFor } from './zod.js';
 
@@ -26,7 +27,9 @@ const hasDurationAt = (schema, steps) =>
 export function refuseOrderOfDurations(collection, options, filter, ...orders) {
   if (!options.join && !containsDuration(modelOf(collection))) return;
   const isRange = (/** @type {string} */ operator) => COMPARES.includes(operator.replace(/Field$/, ''));
-  const ranges = [...operatorsIn(filter ?? {})].filter(({ operator }) => isRange(operator));
+  const expressions = Object.values(encodeDerived({ compute: options.compute }).compute ?? {});
+  const filters = [filter ?? {}, ...filtersIn(expressions)];
+  const ranges = [...operatorsIn({ $and: filters })].filter(({ operator }) => isRange(operator));
   const extremes = Object.entries(options.join || {}).filter(([, part]) => part?.min || part?.max);
   const sorted = orders.flatMap((order) => namesIn(order, true).map(stepsOfPath));
   const paths = [...ranges.map(({ steps }) => steps), ...sorted, ...extremes.map(([name]) => [name])];

@@ -183,6 +183,13 @@ export function* operatorsIn(filter, steps = []) {
   }
 }
 
+/** Returns a valid filter, and those of its $has at any depth. @param {any} filter @returns {object[]} */
+export function withRelatedFilters(filter) {
+  const junctions = JUNCTIONS.flatMap((key) => filter[key] ?? []).flatMap((each) => withRelatedFilters(each).slice(1));
+  const related = isRelation('$has', filter.$has) ? withRelatedFilters(filter.$has.filter ?? {}) : [];
+  return [filter, ...junctions, ...related];
+}
+
 /** @param {unknown} value */
 const isContainer = (value) => Array.isArray(value) || isPlainObject(value);
 

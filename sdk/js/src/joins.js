@@ -1,7 +1,8 @@
 // The options `join` and `compute`: their JSON form, the collections that a read follows, and the models of joined
 // documents.
 
-import { copyAsJson, nameOf, stepsOfPath } from './encode.js';
+import { nameOf, stepsOfPath } from './encode.js';
+import { encodeExpression } from './expressions.js';
 import { encodeInnerFilter } from './filter.js';
 import { modelOf, reviveDocument } from './model.js';
 import { isRelation } from './operators.js';
@@ -17,7 +18,7 @@ import { reviveAt } from './zod.js';
  *  @typedef {{join?: any, compute?: any}} Derived */
 
 const DOCUMENT_KINDS = ['one', 'many', 'first'];
-const JOIN_KINDS = [...DOCUMENT_KINDS, 'count', 'sum', 'avg', 'min', 'max'];
+const JOIN_KINDS = [...DOCUMENT_KINDS, 'count', 'countDistinct', 'sum', 'avg', 'min', 'max'];
 /** @type {Kind} */
 const JOINS = {
   takes: "an object with a name for each join, such as { author: { one: 'users', by: 'authorId' } }",
@@ -37,6 +38,7 @@ const JOIN_OPTIONS = localOptionsOf('a join', {
   filter: ANY,
   fields: FIELDS,
   sort: SORTING.sort,
+  nulls: SORTING.nulls,
   limit: orNull(COUNT),
   join: JOINS,
 });
@@ -48,8 +50,8 @@ const givenJoins = (joins) => (joins ? Object.entries(joins).filter(([, part]) =
 const givenExpressions = (compute) =>
   Object.entries(compute || {}).filter(([, expression]) => expression !== undefined && expression !== false);
 
-/** @param {Joins[string]} part of a join, or a $has */
-const targetOf = (part) => part[JOIN_KINDS.find((kind) => kind in part) ?? ''];
+/** @param {Joins[string]} part of a join, or a $has; also as it is sent */
+const targetOf = (part) => part[JOIN_KINDS.find((kind) => kind in part) ?? 'count_distinct'];
 
 /** @param {string} name @param {Joins[string]} part */
 function encodeJoin(name, part) {
@@ -59,14 +61,15 @@ function encodeJoin(name, part) {
     throw new TypeError(`The join "${name}" must name its collection in exactly one of ${JOIN_KINDS.join(', ')}.`);
   }
   const { [kinds[0]]: target, ...options } = part;
-  const { by, of, filter, fields, sort, limit, join } = checkOptions(JOIN_OPTIONS, options);
+  const { by, of, filter, fields, sort, nulls, limit, join } = checkOptions(JOIN_OPTIONS, options);
   return {
-    [kinds[0]]: nameOf(target),
+    [kinds[0] === 'countDistinct' ? 'count_distinct' : kinds[0]]: nameOf(target),
     by: check(`The field by of the join "${name}"`, TEXT, by),
-    of: isPlainObject(of) ? copyAsJson(of) : of,
+    of: isPlainObject(of) ? encodeExpression(of) : of,
     filter: filter === undefined ? undefined : encodeInnerFilter(filter),
     fields: fields?.toString(),
     sort: sort === false ? undefined : sort?.toString(),
+    nulls: nulls ?? undefined,
     limit: limit === undefined || limit === null ? undefined : Number(limit),
     join: encodeJoins(join),
   };
@@ -81,10 +84,10 @@ export function encodeJoins(joins) {
 
 /** Returns the parameters `join` and `compute`. The node checks the expressions. @param {Derived} options */
 export function encodeDerived({ join, compute }) {
-  const expressions = compute ? givenExpressions(compute) : [];
+  const expressions = compute ? givenExpressions(compute).map(([name, each]) => [name, encodeExpression(each)]) : [];
   return {
     join: encodeJoins(join),
-    compute: expressions.length > 0 ? copyAsJson(Object.fromEntries(expressions)) : undefined,
+    compute: expressions.length > 0 ? Object.fromEntries(expressions) : undefined,
   };
 }
 

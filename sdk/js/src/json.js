@@ -192,7 +192,7 @@ export function jsonOf(value) {
 /** Says why JSON would lose or change a value, if it would. Most would become null, which removes a field in a patch.
  *  @param {any} holder @param {string} field @param {any} value the result of toJSON(), if there is one */
 function valueLoss(holder, field, value) {
-  if (value instanceof Change) return 'increment(), include(), exclude() and setTo() work only in a patch.';
+  if (value instanceof Change) return 'increment(), compute(), include(), exclude() and setTo() work only in a patch.';
   if (holder[field] instanceof Operators) return ONLY_IN_FILTER;
   if (value === null) return Number.isNaN(holder[field]?.valueOf?.()) ? 'The date is invalid.' : undefined;
   if (value === undefined) return Array.isArray(holder) ? 'An array cannot hold undefined. Use null.' : undefined;

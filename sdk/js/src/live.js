@@ -28,7 +28,7 @@ const IN_WINDOW = refused('Write { window: { sort, limit } }');
 const LIVE_OPTIONS = listOptionsOf('live()', {
   ...SEARCH,
   ...NO_JOINS,
-  ...{ sort: IN_WINDOW, collation: IN_WINDOW, limit: IN_WINDOW },
+  ...{ sort: IN_WINDOW, collation: IN_WINDOW, nulls: IN_WINDOW, limit: IN_WINDOW },
   fields: FIELDS,
   window: { takes: "an object such as { sort: '-price', limit: 10 }", test: (value) => !value || isPlainObject(value) },
   onError: FUNCTION,
@@ -38,9 +38,9 @@ const WINDOW = localOptionsOf("live()'s window", { ...SORTING, limit: POSITIVE }
 /** @param {{name: string}} source @param {unknown} filter @param {api.LiveOptions<any>} options */
 function windowQuery(source, filter, { window, fields, q, search }) {
   if (!window || Object.keys(window).length === 0) return undefined;
-  const { sort, collation, limit } = checkOptions(WINDOW, window);
+  const { sort, collation, nulls, limit } = checkOptions(WINDOW, window);
   refuseOrderOfDurations(source, {}, undefined, sort);
-  const wanted = listQuery('list', source.name, filter, { sort, collation, limit, q, search });
+  const wanted = listQuery('list', source.name, filter, { sort, collation, nulls, limit, q, search });
   return { ...wanted, parameters: { ...wanted.parameters, fields: fields && `${fields},id`, with: 'revision' } };
 }
 

@@ -4,10 +4,12 @@
 // refinement may compare a patched field with another, and only the stored number tells where an increment ends.
 
 import { requireColumnDefaults } from './drizzle.js';
+import { refuseOrderOfDurations } from './durations.js';
 import {
   ELEMENTS, JsonPatch, copyAsJson, encodePatch, isPosition, operationsOfMerge, pointerStep, setTo, stepsOfPath,
 } from './encode.js';
 import { hasCode } from './errors.js';
+import { computationsOf, filtersIn, givesInteger, refuseDependentFields } from './expressions.js';
 import { Change, jsonOf } from './json.js';
 import { idForCreation, modelOf, normalized, requireSameId } from './model.js';
 import {
@@ -58,11 +60,29 @@ function keepSafe(operation) {
   if (value < 0 && !(min >= Number.MIN_SAFE_INTEGER)) operation.min = Number.MIN_SAFE_INTEGER;
 }
 
+/** @param {Zod} schema */
+const needsIntegers = (schema) => unwrapped(schema)._zod.def.type === 'bigint' || isSafeInteger(schema);
+
+/** Tells whether the result of an operation `compute` is sure to be an integer, if its field needs one. For z.int(), it
+ *  adds an increment by 0, which lets the node refuse a result that is too large.
+ *  @param {Zod} model @param {api.Operation[]} patch is changed @param {api.Operation} operation */
+function checkComputedInteger(model, patch, operation) {
+  const schemas = schemasAt(model, stepsOfPointer(operation.path));
+  if (!schemas.some(needsIntegers)) return true;
+  if (schemas.every(isSafeInteger)) {
+    const bounds = { min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER };
+    patch.splice(patch.indexOf(operation) + 1, 0, { ...operation, op: 'increment', value: 0, ...bounds });
+  }
+  return givesInteger(operation.value, (path) => {
+    const operands = schemasAt(model, stepsOfPath(path));
+    return operands.length > 0 && operands.every(needsIntegers);
+  });
+}
+
 /** @param {Zod} schema of a number or a bigint @param {any} operation @returns {boolean} whether that was enough */
 function checkIncrement(schema, operation) {
-  const needsIntegers = unwrapped(schema)._zod.def.type === 'bigint' || isSafeInteger(schema);
   const hasFraction = [operation.value, operation.from ?? 0].some((amount) => !Number.isInteger(Number(amount)));
-  if (hasRulesInLayers(schema) || (needsIntegers && hasFraction)) return false;
+  if (hasRulesInLayers(schema) || (needsIntegers(schema) && hasFraction)) return false;
   if (isSafeInteger(schema)) keepSafe(operation);
   return true;
 }
@@ -131,6 +151,7 @@ function checkEdit(schema, { operation, steps }, isElement) {
 
   if (UNCHECKED_TYPES.includes(type)) return !hasRulesInLayers(schema);
   if (op === 'increment' && (type === 'number' || type === 'bigint')) return checkIncrement(schema, operation);
+  if (op === 'compute' && (type === 'number' || type === 'bigint')) return !hasRulesInLayers(schema);
   if ((op === 'include' || op === 'exclude') && element) {
     // An element that does not fit may be stored all the same, and must be removable.
     const path = [...steps, '*'];
@@ -224,8 +245,15 @@ const simplePatchTestOf = oncePerSchema((model) => {
  *  @param {unknown} collection @param {unknown} changes @param {unknown} [newId] of a document that it may create
  *  @returns {{patch: any, needsDocument: boolean}} */
 export function encodeModelPatch(collection, changes, newId = undefined) {
-  if (!modelOf(collection)) return { patch: encodePatch(changes), needsDocument: false };
-  return encodeChecked(collection, changesForModel(collection, changes), newId);
+  const encoded = modelOf(collection)
+    ? encodeChecked(collection, changesForModel(collection, changes), newId)
+    : { patch: encodePatch(changes), needsDocument: false };
+  const computations = changes instanceof JsonPatch ? [] : computationsOf(encoded.patch);
+  if (computations.length > 0) {
+    refuseDependentFields(encoded.patch);
+    refuseOrderOfDurations(collection, {}, { $and: filtersIn(computations.map(({ value }) => value)) });
+  }
+  return encoded;
 }
 
 /** Like encodeModelPatch(), but each null stays as it is, as the line of an import needs it.
@@ -239,6 +267,7 @@ export function encodeChecked(collection, changes, newId) {
   const edits = editsOf(patch);
   const given = edits.map(({ operation }) => operation.value);
   const isChecked = edits.length === 0 ? !mayCreate : checkEdits(model, edits, [], { mayBeNew: mayCreate });
+  const keepsIntegers = computationsOf(patch).every((operation) => checkComputedInteger(model, patch, operation));
 
   // The operations of a merge patch are only a view of it.
   if (!Array.isArray(patch)) {
@@ -253,7 +282,7 @@ export function encodeChecked(collection, changes, newId) {
 
   // A move also removes its source, which may be a required field.
   const needsStored = (/** @type {Edit} */ edit) => edit.operation.op === 'move' || mayLoseParts(model, edit);
-  return { patch, needsDocument: !isChecked || edits.some(needsStored) };
+  return { patch, needsDocument: !isChecked || !keepsIntegers || edits.some(needsStored) };
 }
 
 const containsObjects = searchFor(({ _zod: { def } }) => def.type === 'object');

@@ -74,7 +74,8 @@ const ORDER = {
   test: (value) => value === false || FIELDS.test(value),
 };
 const COLLATION = orNull({ takes: "'caseless'", test: (value) => value === 'caseless' });
-export const SORTING = { sort: ORDER, collation: COLLATION };
+const NULLS = orNull({ takes: "'last'", test: (value) => value === 'last' });
+export const SORTING = { sort: ORDER, collation: COLLATION, nulls: NULLS };
 /** Nodes may stem words differently, so nothing that they must agree on takes `match`. */
 export const NO_MATCH = 'Only reads outside transactions take match. Use q, or list the matches and pass their ids';
 export const SEARCH = { q: orNull(TEXT), search: FIELDS, match: refused(NO_MATCH) };

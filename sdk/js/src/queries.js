@@ -10,6 +10,7 @@ import { FieldsSince } from './fields_since.js';
 import { encodeFilter, encodeInnerFilter, operatorsIn } from './filter.js';
 import { DERIVED, encodeDerived, groupReviver, rowReviver } from './joins.js';
 import { LONG_PAGE_MAX, PAGE_MAX } from './matches.js';
+import { JUNCTIONS } from './operators.js';
 import {
   ANY, COUNT, FIELDS, FILTER, FLAG, NO_JOINS, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, documentOptionsOf, isOn,
   isPlainObject, listOptionsOf, optionsOf, orNull, refused,
@@ -38,7 +39,10 @@ const EXPAND = orNull({
   takes: "an object with a collection for at least one field, such as { user: 'users' }",
   test: (value) => isPlainObject(value) && Object.keys(value).length > 0,
 });
-const TOTALS = { sum: FIELDS, min: FIELDS, max: FIELDS, avg: FIELDS };
+// In `sort` and `having`, a column may have a minus or quotes, or be a JSON pointer.
+const DISTINCT_COLUMN = /^(-?"?\/?)countDistinct(?=[./])/;
+const SORT_COLUMN = /-?"(?:\\.|[^"\\])*"|[^,]+/g;
+export const TOTALS = { sum: FIELDS, min: FIELDS, max: FIELDS, avg: FIELDS, countDistinct: FIELDS };
 const NO_CURSOR = { cursor: refused('Only paginate() takes a cursor') };
 const LISTING = {
   ...RANGE, fields: FIELDS, expand: EXPAND, ...DERIVED, withScore: FLAG, having: NO_JOINS.having, ...NO_CURSOR,
@@ -84,11 +88,11 @@ function textParameters(options) {
  *  @param {api.ListOptions<any> & Derived & {expand?: any, withScore?: boolean}} [given] @returns {Query} */
 export function listQuery(call, collection, filter, given) {
   const options = checkOptions(READ_CALLS[call], given);
-  const { sort, collation, limit, offset, fields, expand, match, signal } = options;
+  const { sort, collation, nulls, limit, offset, fields, expand, match, signal } = options;
   const hasScores = isOn(options.withScore);
   const count = call === 'page' ? undefined : false;
   const { join, compute } = encodeDerived(options);
-  const parameters = { sort, collation, offset, fields, expand: encodeExpand(expand), join, compute, count };
+  const parameters = { sort, collation, nulls, offset, fields, expand: encodeExpand(expand), join, compute, count };
   const scores = { with: hasScores && match?.trim() ? 'score' : undefined };
   const selection = encodeFilter(filter);
   refuseOrderOfDurations(collection, options, filter, sort);
@@ -125,15 +129,41 @@ function encodeHaving(given, periods) {
   return having;
 }
 
+/** @param {string} column */
+const columnAtNode = (column) => column.replace(DISTINCT_COLUMN, '$1count_distinct');
+
+/** @param {any} having its JSON, or a part of that @returns {any} */
+function havingAtNode(having) {
+  if (Array.isArray(having)) return having.map(havingAtNode);
+  const renamed = Object.entries(having).map(([key, value]) => {
+    if (typeof value === 'string') return [key, key.endsWith('Field') ? columnAtNode(value) : value];
+    // The operand of eq or ne may be an object, whose names are data.
+    const hasColumns = JUNCTIONS.includes(key) || (isPlainObject(value) && key !== 'eq' && key !== 'ne');
+    return [columnAtNode(key), hasColumns ? havingAtNode(value) : value];
+  });
+  return Object.fromEntries(renamed);
+}
+
+/** Returns the parameters that name distinct counts, as a node spells them. Without that total, countDistinct may be
+ *  the name of a field. @param {api.GroupOptions<any>} options @param {object} [having] its JSON */
+function distinctParameters({ countDistinct, sort }, having) {
+  if (!isGiven('countDistinct', countDistinct)) return undefined;
+  const order = sort && String(sort).replace(SORT_COLUMN, columnAtNode);
+  return { count_distinct: countDistinct, sort: order, having: having && havingAtNode(having) };
+}
+
 /** @param {unknown} collection @param {unknown} filter @param {api.GroupOptions<any> & Derived} given
  *  @returns {Query} */
 export function groupsQuery(collection, filter, given) {
   const options = checkOptions(READ_CALLS.groups, given);
-  const { by, sum, min, max, avg, sort, collation, limit = Infinity, offset, signal } = options;
-  if (!(by ?? sum ?? min ?? max ?? avg)) throw new TypeError('groups() needs by, sum, min, max or avg.');
+  const { by, sum, min, max, avg, countDistinct, sort, collation, nulls, limit = Infinity, offset, signal } = options;
+  if (!(by ?? sum ?? min ?? max ?? avg ?? countDistinct)) {
+    throw new TypeError('groups() needs by, sum, min, max, avg or countDistinct.');
+  }
   const { edges, periods } = encodeBuckets(options.buckets, by);
   const grouping = { group: by, buckets: edges, sum, min, max, avg, having: encodeHaving(options.having, periods) };
-  const parameters = { ...grouping, ...encodeDerived(options), sort, collation, offset, ...textParameters(options) };
+  const parameters = { ...grouping, ...encodeDerived(options), sort, collation, nulls, offset };
+  Object.assign(parameters, textParameters(options), distinctParameters(options, grouping.having));
   const [name, selection] = [nameOf(collection), encodeFilter(filter)];
   refuseOrderOfDurations(collection, options, filter, min, max, sort);
   const reviveRow = groupReviver(collection, options);
@@ -259,9 +289,12 @@ export function finishPage(wanted, page, left) {
 /** Gives the results the form that the call returns.
  *  @param {Query} wanted @param {Page} page @param {number} left @returns {Page} */
 function shapePage({ isGrouped, periods, hasScores, parameters }, page, left) {
-  // An average is rounded anyway, so it is a plain number.
-  for (const { avg: averages = {} } of isGrouped ? page.documents : []) {
-    for (const field of Object.keys(averages)) averages[field] &&= Number(averages[field]);
+  for (const group of isGrouped ? page.documents : []) {
+    // An average is rounded anyway, so it is a plain number.
+    for (const field of Object.keys(group.avg ?? {})) group.avg[field] &&= Number(group.avg[field]);
+    if (!group.count_distinct) continue;
+    group.countDistinct = group.count_distinct;
+    delete group.count_distinct;
   }
   const documents = page.documents.slice(0, left);
   if (periods) return { ...page, documents: documents.map((row) => withPeriodName(periods, row)) };

@@ -5,7 +5,9 @@ import { CoracleError } from './errors.js';
 import { encodeJoins, rowReviver } from './joins.js';
 import { readOf, sendReads } from './matches.js';
 import { checkOptions, describeValue, innerOptionsOf, isPlainObject } from './options.js';
-import { READ_CALLS, countQuery, encodeExpand, finishPage, groupsQuery, listQuery, pageRequest } from './queries.js';
+import {
+  READ_CALLS, TOTALS, countQuery, encodeExpand, finishPage, groupsQuery, listQuery, pageRequest,
+} from './queries.js';
 import { filterOfDocument } from './where.js';
 
 /** @import * as api from '../coracle.js' */
@@ -78,7 +80,7 @@ const VIEW = Object.freeze({
 /** Runs a page, or what the options ask for: groups, or the first page of a list. Returns the plan.
  *  @param {Coracle} db @param {unknown} collection @param {unknown} filter @param {any} options */
 export async function explainRead(db, collection, filter = {}, options = undefined) {
-  const isGrouped = ['by', 'sum', 'min', 'max', 'avg'].some((name) => options?.[name]);
+  const isGrouped = ['by', ...Object.keys(TOTALS)].some((name) => options?.[name]);
   const { count, ...others } = options || {};
   const call = count === false ? 'list' : 'page';
   const given = isPlainObject(options) ? others : options;

@@ -3,9 +3,11 @@
 // All results are checked before the first write, so a document that the model refuses stops the call in time.
 // Transactions only bundle the writes: if one is refused, its writes are sent singly, and a changed document is read
 // again. By their change id, one undo takes back all of them.
+//
+// A revision says nothing about related documents. So with $has, each write also checks that its match still holds.
 
 import { batchPreference, batchesOf } from './batches.js';
-import { checkPatchOf } from './checked.js';
+import { checkPatchOf, refuseComputations } from './checked.js';
 import { MINIMAL } from './cluster.js';
 import { rejectPaths } from './dotted.js';
 import { query, segment, writeParameters } from './encode.js';
@@ -13,7 +15,7 @@ import { CoracleError, Unavailable, hasCode } from './errors.js';
 import { errorOfProblem } from './failures.js';
 import { bothFilters, encodeFilter } from './filter.js';
 import { stringify } from './json.js';
-import { fetchReads, readOf } from './matches.js';
+import { fetchReads, readOf, relatedTo } from './matches.js';
 import { allPages } from './queries.js';
 import { backoffMs, newId, now, pause } from './time.js';
 
@@ -22,7 +24,7 @@ import { backoffMs, newId, now, pause } from './time.js';
 /** @import { Collection } from './collection.js' */
 /** @import { Matches } from './matches.js' */
 
-/** `text` is the JSON of a transaction's operation. @typedef {{id: api.Id, text: string}} Rewrite */
+/** `text` is the JSON of a transaction's operations. @typedef {{id: api.Id, text: string}} Rewrite */
 
 const BUNDLE = { count: 200, characters: 200 * 1024 };
 
@@ -38,9 +40,11 @@ function withId(error, id) {
  *  @param {Coracle} db @param {Collection} collection @param {Matches} matches @param {any} patch as it is sent
  *  @param {boolean} isDotted @param {api.PatchAllOptions<any> & api.Timestamps} options */
 export async function patchEach(db, collection, matches, patch, isDotted, options) {
+  refuseComputations(patch);
   const { limit, timeoutSeconds, timestamps, signal } = options;
   const headers = { Prefer: `${MINIMAL.Prefer}, ${batchPreference(newId())}` };
   const expiry = writeParameters(options);
+  const hasRelations = relatedTo(matches).length > 0;
 
   /** Reads and checks matches. With `guard`, the node examines the filter as it does for a change.
    *  @param {Matches['selection']} selection @param {number} most @returns {Promise<Rewrite[]>} */
@@ -55,8 +59,11 @@ export async function patchEach(db, collection, matches, patch, isDotted, option
       try {
         if (isDotted) rejectPaths(document, patch);
         const { body } = checkPatchOf(collection, id, document, patch);
-        const path = `${segment(matches.name)}/${segment(id)}`;
-        return { id, text: stringify({ method: 'patch', path, body, if_match: `"${revision}"`, ...expiry }) };
+        const [name, if_match] = [segment(matches.name), `"${revision}"`];
+        const write = stringify({ method: 'patch', path: `${name}/${segment(id)}`, body, if_match, ...expiry });
+        if (!hasRelations) return { id, text: write };
+        const filter = { $and: [{ id: String(id) }, matches.selection.whole] };
+        return { id, text: `${write},${stringify({ method: 'check', path: name, filter, if_match: '*' })}` };
       } catch (error) {
         throw withId(error, id);
       }

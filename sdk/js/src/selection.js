@@ -2,7 +2,7 @@
 
 import { refuseOrderOfDurations } from './durations.js';
 import { nameOf } from './encode.js';
-import { encodeFilter, operatorsIn } from './filter.js';
+import { encodeFilter, operatorsIn, withRelatedFilters } from './filter.js';
 import { relatedCollections } from './joins.js';
 import { NO_JOINS, SEARCH, SORTING, TEXT, asCondition } from './options.js';
 
@@ -15,17 +15,17 @@ export const IN_FILTER = 'If it is a condition, put it into the filter, before t
 /** @param {'deleteAll' | 'patchAll' | 'claim'} call @param {unknown} collection @param {any} filter
  *  @param {api.ClaimOptions<any>} options @returns {Matches} */
 export function matchesOf(call, collection, filter, options) {
-  const { q, search, sort, collation } = options;
+  const { q, search, sort, collation, nulls } = options;
   if (q?.trim() === '' || (search && q === undefined)) {
     throw new TypeError('The option q has no words, so it selects everything. Add words, or leave out q and search.');
   }
 
   const selection = encodeFilter(filter);
-  if (relatedCollections({ filter: selection.rest }).length > 0) {
-    throw new TypeError(`${call}() takes no $has. List the matches in a transaction, and change them by their ids.`);
+  if (call === 'claim' && relatedCollections({ filter: selection.rest }).length > 0) {
+    throw new TypeError('claim() takes no $has. Find the match in a transaction, and change it by its id.');
   }
   // Hardly any value equals a whole array, so the change would take the documents that it should spare.
-  for (const { steps, operator, operand } of operatorsIn(filter)) {
+  for (const { steps, operator, operand } of operatorsIn({ $and: withRelatedFilters(filter) })) {
     if (operator !== 'ne' || !Array.isArray(operand)) continue;
     throw new TypeError(
       `The filter of ${call}() on "${steps.join('.')}" has an array for ne. For several values, use notIn(). ` +
@@ -33,5 +33,6 @@ export function matchesOf(call, collection, filter, options) {
     );
   }
   refuseOrderOfDurations(collection, {}, filter, sort);
-  return { name: nameOf(collection), selection, parameters: { ...(q && { q: q.trim(), search }), sort, collation } };
+  const parameters = { ...(q && { q: q.trim(), search }), sort, collation, nulls };
+  return { name: nameOf(collection), selection, parameters };
 }

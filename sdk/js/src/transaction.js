@@ -125,7 +125,7 @@ function bodyOfNew(collection, document) {
 function requireNoWrites([step]) {
   if (!step) return;
   throw new TypeError(
-    `A read with join, compute or $has would not show the transaction's write to "${step.path}". ` +
+    `A call with join, compute or $has would not show the transaction's write to "${step.path}". ` +
       'Read before that write, or read each collection by itself.',
   );
 }
@@ -683,9 +683,15 @@ export class Transaction {
 
   /** Changes that begin together choose from the same state. But if an earlier one writes a match, that may match no
    *  longer, so the later one chooses again. Without combineWrites the commit refuses such a pair.
+   *  A $has cannot choose again, so it is refused if an earlier one writes a related collection.
    *  @param {Query} wanted @param {Moment} moment */
   async #chooseMatches(wanted, { called, length, changes }) {
     const { documents } = await this.#read(wanted, { called, length, changes: [] });
+    const related = relatedTo(wanted);
+    if (related.length > 0) {
+      await Promise.all(changes.filter(({ name }) => related.includes(name)).map(({ work }) => work));
+      requireNoWrites(await this.#stepsBefore({ called, length, changes: [], followsAll: true }, related));
+    }
     if (!this.#combines) return documents;
     await Promise.all(changes.filter(({ name }) => name === wanted.name).map(({ work }) => work));
     const paths = new Set(documents.map(({ id }) => `${segment(wanted.name)}/${segment(id)}`));

@@ -54,12 +54,12 @@ async function withTableOrder(db, wanted, { signal }) {
 
 /** @param {Coracle} db @param {Query} wanted @param {Options} options */
 async function readLongWindow(db, wanted, options) {
-  const { sort, collation, fields, q, search } = wanted.parameters;
+  const { sort, collation, nulls, fields, q, search } = wanted.parameters;
   const keys = Array.from(String(sort || '').matchAll(SORT_KEY), ([, minus, name]) => ({
     steps: stepsOfName(name),
     sign: minus ? -1 : 1,
   }));
-  const compare = rowOrder(keys, collation === 'caseless');
+  const compare = rowOrder(keys, collation === 'caseless', nulls === 'last');
   const paths = fields ? String(fields).match(LISTED_NAME)?.map(stepsOfName) : undefined;
   const roots = paths && rootFields([...paths, ...keys.map(({ steps }) => steps)]);
   const pages = { ...wanted, parameters: { ...wanted.parameters, fields: roots } };
@@ -156,14 +156,18 @@ function project(value, paths) {
 
 // ---- The order of a list
 
-/** @param {{steps: string[], sign: number}[]} keys @param {boolean} isCaseless
+/** @param {{steps: string[], sign: number}[]} keys @param {boolean} isCaseless @param {boolean} areNullsLast
  *  @returns {(a: WindowRow, b: WindowRow) => number} */
-function rowOrder(keys, isCaseless) {
+function rowOrder(keys, isCaseless, areNullsLast) {
   const partOf = (/** @type {any} */ value, /** @type {string} */ step) =>
     hasParts(value) && {}.propertyIsEnumerable.call(value, step) ? value[step] : undefined;
+  const valueOf = (/** @type {unknown} */ document, /** @type {string[]} */ steps) => {
+    const value = steps.reduce(partOf, document);
+    return value === null && areNullsLast ? undefined : value;
+  };
   return ({ document: a }, { document: b }) => {
     for (const { steps, sign } of keys) {
-      const [x, y] = [steps.reduce(partOf, a), steps.reduce(partOf, b)];
+      const [x, y] = [valueOf(a, steps), valueOf(b, steps)];
       if (x === undefined && y === undefined) continue;
       if (x === undefined || y === undefined) return x === undefined ? 1 : -1;
       // Times go by their instants, and two spellings of one instant by their text. An id is never a time.

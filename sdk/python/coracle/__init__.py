@@ -13,6 +13,7 @@ from .buckets import Buckets as Buckets, Periods as Periods  # noqa: F401
 from .client import AsyncCoracle, Coracle
 from .collection import AsyncCollection, Collection
 from .errors import Conflict, CoracleError, Document as Document, Unavailable, Violation as Violation  # noqa: F401
+from .expressions import Expression as Expression, compute  # noqa: F401
 from .filters import trusted_filter
 from .jobs import AsyncJob, AsyncQueue, Job, Queue
 from .joins import Compute as Compute, Join as Join  # noqa: F401
@@ -31,7 +32,7 @@ from .operators import (
 from .patches import JsonPatch as JsonPatch, Patch as Patch, exclude, include, increment  # noqa: F401
 from .patches import json_patch as json_patch, set_to as set_to  # noqa: F401
 from .queries import Collation as Collation, Expand as Expand, Page, Row as Row, T as T  # noqa: F401
-from .queries import CursorPage as CursorPage, Scored as Scored, Words as Words  # noqa: F401
+from .queries import CursorPage as CursorPage, Nulls as Nulls, Scored as Scored, Words as Words  # noqa: F401
 from .reads import Read as Read, View as View  # noqa: F401
 from .references import OnDelete as OnDelete, Reference as Reference  # noqa: F401
 from .schemas import SchemaCheck as SchemaCheck  # noqa: F401
@@ -45,7 +46,7 @@ __version__ = "0.12.0"
 __all__ = [
     "AsyncCollection", "AsyncCoracle", "AsyncJob", "AsyncLock", "AsyncQueue", "AsyncTransaction", "Changes",
     "Collection", "Conflict", "Coracle", "CoracleError", "Job", "Lock", "Page", "Periods", "Queue", "Reply",
-    "Serial", "Transaction", "Unavailable", "exclude", "include", "increment", "json_patch", "set_to",
+    "Serial", "Transaction", "Unavailable", "compute", "exclude", "include", "increment", "json_patch", "set_to",
     "contains", "contains_any", "ends_with", "eq", "eq_caseless", "eq_field", "exists", "gt", "gt_field", "gte",
     "gte_field", "in_caseless", "is_in", "is_not_null", "is_null", "lt", "lt_field", "lte", "lte_field", "ne",
     "ne_field", "not_contains", "not_in", "prefix", "some", "starts_with", "trusted_filter",

@@ -24,6 +24,7 @@ from .errors import (
     Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _pass_on_warning, _unavailable,
 )
 from .field_rules import _FieldRules
+from .filters import _refuse_has
 from .ids import _get_by_ids
 from .imports import _import
 from .joins import Compute, Join, _masked_error
@@ -41,7 +42,7 @@ from .names import _listed_paths, _require_query_names
 from .operators import Filter
 from .patches import Patch, _EncodedPatch, _pointer
 from .queries import (
-    Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _first_query,
+    Collation, CursorPage, Expand, Nulls, Page, Row, Scored, T, Words, _count_query, _document_path, _first_query,
     _groups_query, _list_query, _loader, _matches, _matches_to_change, _Named, _order, _Query, _ranked,
     _require_parameter_names, _Source,
 )
@@ -100,8 +101,9 @@ class _Collection(_Named[T]):
 
         `join` adds related documents, here and in lists: {"owner": {"one": "users", "by": "owner_id"}}. In place of
         "one", a part has "many" for all children, "first" for the first, or "count". It takes "filter", "fields",
-        "sort", "limit" and "join". "sum", "avg", "min" and "max" give a total of the children's field "of". `compute`
-        adds the results of arithmetic: {"owed": {"minus": ["total", "paid"]}}. Filters, sorts and groups may name both.
+        "sort", "nulls", "limit" and "join". "sum", "avg", "min", "max" and "count_distinct" give a total of the
+        children's field "of". `compute` adds the results of expressions: {"owed": {"minus": ["total", "paid"]}}.
+        Filters, sorts and groups may name both.
 
         The results are dicts, or instances of the model `into`. A table of SQLModel also takes a list of its
         relationships as `join`, such as ["team.heroes"], and then gives its own instances."""
@@ -320,7 +322,7 @@ class _Collection(_Named[T]):
     @_loop
     @_exact_times_in_loop
     def list(
-        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
         q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
         with_score: bool = False, join: Join | None = None, compute: Compute | None = None,
@@ -329,39 +331,40 @@ class _Collection(_Named[T]):
         """Yields all matching documents, with `expand` a Row for each, and with `with_score` a Scored. Pages are
         fetched as they are needed. `match` searches the fields of declare_search(), best matches first."""
         query = _list_query(
-            self._db, self, filter, sort, collation, limit, offset, fields, expand, q, search, join, compute, into,
-            counts=False,
+            self._db, self, filter, sort, collation, nulls, limit, offset, fields, expand, q, search, join, compute,
+            into, counts=False,
         )
         return _DistinctPages(self._db, _ranked(query, match, words, with_score)).each()
 
     @_call
     @_exact_times
     async def page(
-        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
-        offset: int | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
-        search: Fields = None, match: str | None = None, words: Words = None, with_score: bool = False,
-        join: Join | None = None, compute: Compute | None = None, into: type[Any] | None = None,
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
+        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
+        with_score: bool = False, join: Join | None = None, compute: Compute | None = None,
+        into: type[Any] | None = None,
     ) -> Page[Any]:
         """Returns up to `limit` matching documents or rows, and the number of all matches."""
         limit = _count("limit", limit)
         query = _list_query(
-            self._db, self, filter, sort, collation, limit, offset, fields, expand, q, search, join, compute, into,
-            counts=True,
+            self._db, self, filter, sort, collation, nulls, limit, offset, fields, expand, q, search, join, compute,
+            into, counts=True,
         )
         return await _DistinctPages(self._db, _ranked(query, match, words, with_score)).all()
 
     @_call
     @_exact_times
     async def paginate(
-        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
-        cursor: str | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
-        search: Fields = None, match: str | None = None, words: Words = None, join: Join | None = None,
-        compute: Compute | None = None, into: type[Any] | None = None,
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        limit: int = 100, cursor: str | None = None, fields: Fields = None, expand: Expand | None = None,
+        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
+        join: Join | None = None, compute: Compute | None = None, into: type[Any] | None = None,
     ) -> CursorPage[Any]:
         """Returns a page, and the cursor of the next. `cursor` may come from a user: a bad one is invalid_cursor."""
         limit = _positive("limit", limit)
         query = _list_query(
-            self._db, self, filter, sort, collation, limit, None, fields, expand, q, search, join, compute, into,
+            self._db, self, filter, sort, collation, nulls, limit, None, fields, expand, q, search, join, compute, into,
             counts=False,
         )
         return await _paginate(self._db, _ranked(query, match, words), self._rules, cursor)
@@ -369,14 +372,14 @@ class _Collection(_Named[T]):
     @_call
     @_exact_times
     async def first(
-        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
-        fields: Fields = None, expand: Expand | None = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None, join: Join | None = None, compute: Compute | None = None,
-        into: type[Any] | None = None,
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        offset: int | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
+        search: Fields = None, match: str | None = None, words: Words = None, join: Join | None = None,
+        compute: Compute | None = None, into: type[Any] | None = None,
     ) -> Any:
         """Returns the first match in the order of `sort`, or None."""
         query = _first_query(
-            self._db, self, filter, sort, collation, offset, fields, expand, q, search, join, compute, into
+            self._db, self, filter, sort, collation, nulls, offset, fields, expand, q, search, join, compute, into
         )
         return next(iter((await _Pages(self._db, _ranked(query, match, words)).all()).documents), None)
 
@@ -394,16 +397,17 @@ class _Collection(_Named[T]):
     @_exact_times
     async def groups(
         self, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None, min: Fields = None,
-        max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None, buckets: Buckets = None, having: Filter | None = None,
-        join: Join | None = None, compute: Compute | None = None,
+        max: Fields = None, avg: Fields = None, count_distinct: Fields = None, sort: Fields = None,
+        collation: Collation = None, nulls: Nulls = None, limit: int | None = None, offset: int | None = None,
+        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
+        buckets: Buckets = None, having: Filter | None = None, join: Join | None = None, compute: Compute | None = None,
     ) -> builtins.list[Document]:
-        """Returns the count, and the sums, extremes and averages of the matching documents, for each value of `by`.
-        `having` is a filter on the groups, such as {"sum.total": gt(100)}."""
+        """Returns the count, and the sums, extremes, averages and distinct counts of the matches, for each value
+        of `by`. `having` is a filter on the groups, such as {"sum.total": gt(100)}."""
         query = _groups_query(
-            self._db, self, filter, sort, collation, limit, offset, q, search,
-            by=by, buckets=buckets, having=having, join=join, compute=compute, sum=sum, min=min, max=max, avg=avg,
+            self._db, self, filter, sort, collation, nulls, limit, offset, q, search, by=by, buckets=buckets,
+            having=having, join=join, compute=compute, sum=sum, min=min, max=max, avg=avg,
+            count_distinct=count_distinct,
         )
         return (await _Pages(self._db, _ranked(query, match, words)).all()).documents
 
@@ -474,7 +478,7 @@ class _Collection(_Named[T]):
     @_call
     @_exact_times_in_bulk
     async def patch_all(
-        self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None,
+        self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
         limit: int | Literal["all"] = "all", q: str = _LEFT_OUT, search: Fields = None, expires_in: Expiry = None,
         renew: bool | None = None, timestamps: Timestamps = None, timeout_seconds: float = 300,
     ) -> int:
@@ -483,7 +487,7 @@ class _Collection(_Named[T]):
 
         If a model must check the results, the call reads all matches first, and checks them before its first write.
         If it must stop later, change_incomplete has the changed `ids`, and the reason in `problem`."""
-        query = _matches_to_change(self._db, self, filter, q, search, sort, collation)
+        query = _matches_to_change(self._db, self, filter, q, search, sort, collation, nulls)
         options = _write_options(expires_in, renew) | _timestamps_option(timestamps)
         most, seconds = _bulk_limit(limit), _timeout("timeout_seconds", timeout_seconds)
         patch = await _prepare_patch(self._db, self, changes)
@@ -537,12 +541,13 @@ class _Collection(_Named[T]):
     @_call
     @_exact_times
     async def delete_all(
-        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, limit: int | Literal["all"] = "all",
-        q: str = _LEFT_OUT, search: Fields = None, atomic: bool = True, timeout_seconds: float = 300,
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        limit: int | Literal["all"] = "all", q: str = _LEFT_OUT, search: Fields = None, atomic: bool = True,
+        timeout_seconds: float = 300,
     ) -> int:
         """Like patch_all(). An empty filter is an error. Each match is deleted together with all that its references
         cascade to. If that is too much for one write, atomic=False deletes in steps, children first."""
-        query = _matches_to_change(self._db, self, filter, q, search, sort, collation)
+        query = _matches_to_change(self._db, self, filter, q, search, sort, collation, nulls)
         if _flag("atomic", atomic) is False:
             query = query.with_parameters(atomic=False)
         return await self._change_all(query, None, _bulk_limit(limit), _timeout("timeout_seconds", timeout_seconds))
@@ -570,12 +575,14 @@ class _Collection(_Named[T]):
     @_call
     @_exact_times_in_bulk
     async def claim(
-        self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None, q: str = _LEFT_OUT,
-        search: Fields = None, expires_in: Expiry = None, renew: bool | None = None, timestamps: Timestamps = None,
+        self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        q: str = _LEFT_OUT, search: Fields = None, expires_in: Expiry = None, renew: bool | None = None,
+        timestamps: Timestamps = None,
     ) -> tuple[T, int] | None:
         """Patches the first matching document that no other client is about to change. Returns it with its revision,
         or None if nothing matches."""
-        query = _matches_to_change(self._db, self, filter, q, search, sort, collation)
+        query = _matches_to_change(self._db, self, filter, q, search, sort, collation, nulls)
+        _refuse_has(query.selection.whole, "claim() cannot use $has. Find the match in a transaction, and change it.")
         options = _write_options(expires_in, renew) | _timestamps_option(timestamps)
         patch = await _prepare_patch(self._db, self, changes)
         if patch.needs_read():
@@ -651,7 +658,7 @@ class _Collection(_Named[T]):
         uniqueness = unique if unique in ("caseless", "ascii", "unicode") else _flag("unique", unique) or None
         if arrays not in (None, "refuse", "skip"):
             raise _wrong("arrays", arrays, '"refuse", "skip" or None')
-        query = _query(unique=uniqueness, arrays=arrays, **_order(None, collation))
+        query = _query(unique=uniqueness, arrays=arrays, **_order(None, collation, None))
         reply = await self._db._request("PUT", f"{self._path}/indexes/{name}{query}", retry="plain")
         _pass_on_warning(self.name, reply.body)
 

@@ -63,8 +63,9 @@ def _require_visible_sort(query: _Query, rules: _FieldRules) -> None:
 
 async def _paginate(db: _Cluster, query: _Query, rules: _FieldRules, cursor: object) -> CursorPage[Any]:
     _require_visible_sort(query, rules)
-    sort, collation, match = (query.parameters.get(name) or "" for name in ("sort", "collation", "match"))
-    order = f"{sort};{collation};{match and 'match'}\n"
+    names = "sort", "collation", "nulls", "match"
+    sort, collation, nulls, match = (query.parameters.get(name) or "" for name in names)
+    order = f"{sort};{collation};{match and 'match'}{nulls and ';nulls'}\n"
     after = None if cursor in (None, "") else _decode_cursor(cursor, order)
     pages = _Pages(db, query.with_parameters(after=after))
     try:

@@ -178,7 +178,7 @@ def _refuse_ne_with_list(encoded: Document) -> None:
         if key not in _JUNCTIONS and isinstance(value, dict):
             if isinstance(value.get("ne"), list):
                 raise TypeError(f'The filter on "{key}" has a list for ne(), which takes one value. Use not_in().')
-            _refuse_ne_with_list(value.get("any", {}))
+            _refuse_ne_with_list(value.get("filter" if _is_has(key, value) else "any", {}))
 
 
 def _key_of_field(name: str) -> str:

@@ -3,35 +3,33 @@ relationships."""
 
 from __future__ import annotations
 
-import json
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime
-from decimal import Decimal
 from typing import Any, Union
 
 from .arguments import _collection_name, _fields, _optional_count, _wrong
 from .calls import _R
 from .errors import Document
+from .expressions import Expression, _encode_expression, _encode_for_model, _operand_paths
 from .field_rules import _rules_of
-from .filters import _JUNCTIONS, _encode_relation, _filtered_collections
+from .filters import _JUNCTIONS, _encode_filter, _encode_relation, _filtered_collections, _Selection
 from .layouts import _Layout, _layout_of
 from .loading import _load_document
 from .microseconds import _for_related
 from .models import _is_model
-from .names import _listed_paths, _require_query_names, _sort_paths, _Steps, _steps
+from .names import _filter_paths, _listed_paths, _require_query_names, _sort_paths, _Steps, _steps
 from .operators import Operators
 from .projections import _require_chosen_fields
 from .relationships import _load_with_relationships, _relationship_parts, _without_links
 from .sqlmodels import _is_sql_table
-from .values import _encode_other, _kind_of, _stringify, _TimeFormat
+from .values import _encode_other, _kind_of, _TimeFormat
 
 _Relationships = Union[list[str], tuple[str, ...]]
 Join = Union[Mapping[str, Mapping[str, Any]], _Relationships]
-Expression = Union[str, int, float, Decimal, Mapping[str, Sequence[Any]]]
 Compute = Mapping[str, Expression]
 
 _DOCUMENT_KINDS = ("one", "many", "first")
-_JOIN_KINDS = (*_DOCUMENT_KINDS, "count", "sum", "avg", "min", "max")
+_JOIN_KINDS = (*_DOCUMENT_KINDS, "count", "count_distinct", "sum", "avg", "min", "max")
 
 
 class _AddedFields:
@@ -45,7 +43,11 @@ class _AddedFields:
             join = _relationship_parts(own_model, join, {own_model: _collection_name(collection)})
         self._collection, self._join, self._time_format = collection, join, time_format
         self.parts = {} if join is None else _encode_join(own_model, join, time_format)
-        self.expressions = {} if compute is None else _encode_compute(compute)
+        if not isinstance(compute, (Mapping, type(None))):
+            raise _wrong("compute", compute, 'a dict such as {"owed": {"minus": ["total", "paid"]}}')
+        self.expressions: Document = {}
+        for name, given in (compute or {}).items():
+            self.expressions[name] = _encode_expression(given, lambda filter: self.encode_filter(filter).whole)
         self.require_names(_operand_paths(list(self.expressions.values())))
 
     def parameters(self) -> Document:
@@ -67,6 +69,11 @@ class _AddedFields:
             _require_query_names(getattr(source, "_model", None), [path])
         for source, path in map(self.locate, ordered):
             _require_query_names(getattr(source, "_model", None), ordered=[path])
+
+    def encode_filter(self, filter: object) -> _Selection:
+        selection = _encode_filter(self.with_times_as_text(filter), self._time_format)
+        self.require_names(*_filter_paths(selection.whole))
+        return selection
 
     def shows_masked(self, path: _Steps) -> bool:
         """Tells whether the value is masked, or is computed from a masked one."""
@@ -159,27 +166,12 @@ def _encode_join(model: Any, join: object, time_format: _TimeFormat) -> Document
         if given.get("join") is not None:
             part["join"] = _encode_join(related, given["join"], time_format)
         _require_query_names(model, _listed_paths(part["by"] if kind == "one" else None))
-        if isinstance(part.get("of"), Mapping):
-            part["of"] = _encode_compute(part["of"])
-        _require_query_names(related, ordered=[*_sort_paths(part["sort"]), *_operand_paths(part.get("of"))])
+        if isinstance(of := part.get("of"), Mapping):
+            part["of"] = _for_related(part[kind], lambda: _encode_for_model(of, time_format, related))
+        ordered = _operand_paths(of) if isinstance(of, str) and kind != "count_distinct" else ()
+        _require_query_names(related, _operand_paths(part.get("of")), [*_sort_paths(part["sort"]), *ordered])
         parts[name] = {option: value for option, value in part.items() if value is not None}
     return parts
-
-
-def _encode_compute(compute: object) -> Document:
-    """The node checks the expressions. This is a copy, since the caller may change them between two pages."""
-    if not isinstance(compute, Mapping):
-        raise _wrong("compute", compute, 'a dict such as {"owed": {"minus": ["total", "paid"]}}')
-    expressions: Document = json.loads(_stringify(compute), parse_float=Decimal)
-    return expressions
-
-
-def _operand_paths(expression: object) -> Iterator[_Steps]:
-    if isinstance(expression, str):
-        yield _steps(expression)
-    elif isinstance(expression, (Mapping, list, tuple)):
-        for operand in expression.values() if isinstance(expression, Mapping) else expression:
-            yield from _operand_paths(operand)
 
 
 def _locate(collection: object, join: Any, path: _Steps) -> tuple[object, _Steps]:

@@ -13,7 +13,7 @@ from .errors import CoracleError, Document, _is_outage, _log
 from .fields_since import _FieldsSince
 from .lists import _find_current_node
 from .matches import _fetch_changes
-from .queries import Collation, _order, _Query
+from .queries import Collation, Nulls, _order, _Query
 from .watch import _POLL_SECONDS, _is_earlier, _Notice, _Watch, _Wish
 from .windows import _read_window
 
@@ -25,6 +25,7 @@ class Window(TypedDict, total=False):
 
     sort: Fields
     collation: Collation
+    nulls: Nulls
     limit: int
 
 
@@ -51,11 +52,12 @@ async def _pass_over(
 
 
 def _window_query(query: _Query, window: object) -> _Query:
-    if not isinstance(window, Mapping) or set(window) - {"sort", "collation", "limit"}:
-        raise _wrong("window", window, 'a dict with no other keys than "sort", "collation" and "limit"')
+    if not isinstance(window, Mapping) or set(window) - {"sort", "collation", "nulls", "limit"}:
+        raise _wrong("window", window, 'a dict with no other keys than "sort", "collation", "nulls" and "limit"')
     fields, limit = query.parameters["fields"], window.get("limit")
     parameters = {"fields": fields and f"{fields},id", "with": "revision", "count": False}
-    query = query.with_parameters(**parameters, **_order(window.get("sort"), window.get("collation")))
+    order = _order(window.get("sort"), window.get("collation"), window.get("nulls"))
+    query = query.with_parameters(**parameters, **order)
     return query._replace(limit=None if limit is None else _positive("The limit of the window", limit))
 
 

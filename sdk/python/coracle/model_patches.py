@@ -13,18 +13,19 @@ from .combine import _difference
 from .decimals import _decimals_as_text, _PatchDecimal
 from .dumps import _dump_in_patch
 from .errors import Conflict, Document, _error_of_problem
+from .expressions import _encode_for_model, _operand_paths, _refuse_dependent_fields
 from .field_rules import _FieldRules, _rules_of
 from .layouts import _Layout, _layout_of
 from .model_writes import _GivenDocument, _StoredDocument
 from .models import _attempt
-from .names import _require_known_fields, _require_stored_names, _value_paths
+from .names import _require_known_fields, _require_query_names, _require_stored_names, _value_paths
 from .patch_values import (
     _decimals_in, _fits_any_document, _has_constant_defaults, _is_simple_patch, _with_nulls, _with_stored_forms,
 )
 from .patches import _EncodedPatch, _may_remove_fields, _operations_of_merge, _require_patch
 from .paths import _ABSENT
 from .preview import _apply_patch
-from .values import _parse_exactly, _stringify
+from .values import _kind_of, _parse_exactly, _stringify
 
 _Apply = Callable[[Document], Document]  # It returns a patched copy.
 
@@ -39,11 +40,13 @@ class _CollectionPatch(_EncodedPatch):
         _require_patch(changes)
         self._db, self._rules, self._is_table = db, rules, is_table
         self.simple_names: set[str] | None = None  # A simple patch changes only these top-level fields.
+        self._computes = False
         if rules.is_plain and _is_simple_patch(rules.model, changes):
             self.simple_names, self._keeps_readable = set(changes), True
             super().__init__(changes)
             return
 
+        is_json_patch = _kind_of(changes) == "json patch"
         if model := rules.model:
             _require_stored_names(model, _value_paths(changes))
             _require_known_fields(model, changes)
@@ -52,6 +55,18 @@ class _CollectionPatch(_EncodedPatch):
                 changes = _with_nulls(model, changes)
         self._changes = _dump_in_patch(db, model, changes, is_table)
         super().__init__(self._changes)
+        if isinstance(self.body, list):
+            self._encode_computations(self.body, is_json_patch)
+
+    def _encode_computations(self, operations: list[Any], is_json_patch: bool) -> None:
+        """A JSON patch has the node's form already, and its order is the program's choice."""
+        for each in operations:
+            if isinstance(each, dict) and each.get("op") == "compute":
+                self._computes = True
+                if not is_json_patch:
+                    each["value"] = _encode_for_model(each["value"], self._db._time_format, self._rules.model)
+                    _refuse_dependent_fields(each, operations)
+                _require_query_names(self._rules.model, _operand_paths(each.get("value")))
 
     @functools.cached_property
     def operations(self) -> list[Document]:
@@ -66,8 +81,17 @@ class _CollectionPatch(_EncodedPatch):
 
     def needs_read(self, created_id: object = None) -> bool:
         """Tells whether the model must check the result. `created_id` is given if the patch may create its document."""
-        if self._rules.model is None:
+        if self._rules.model is None or not self._needs_check(created_id):
             return False
+        if self._computes:
+            raise TypeError(
+                f"{self._rules.model.__name__} must check the result of this patch, but only a node evaluates "
+                "compute(). For an int, round the result to 0 digits. Otherwise use update(), or the collection "
+                "without its model."
+            )
+        return True
+
+    def _needs_check(self, created_id: object) -> bool:
         if not self._keeps_readable:
             return True
         if created_id is None:

@@ -20,6 +20,8 @@ from .values import _kind_of
 
 _Steps = tuple[str, ...]
 
+_STORING_OPERATIONS = ("add", "replace", "increment", "compute", "copy", "move")
+
 _find_names = re.compile(r'"(?:[^"\\]|\\.)*"|[^,]+').findall
 _is_range = re.compile("[lg]te?(Field)?").fullmatch
 
@@ -48,8 +50,8 @@ def _sort_paths(sort: str | None) -> Iterator[_Steps]:
 
 
 def _conditions_in(encoded: Any, parents: _Steps = ()) -> Iterator[tuple[_Steps, Iterable[str]]]:
-    """Yields the path and the operators of each condition of a filter in JSON."""
-    for key, value in encoded.items():
+    """Yields the path and the operators of each condition of a filter in JSON. One in a JSON patch may be malformed."""
+    for key, value in encoded.items() if isinstance(encoded, Mapping) else ():
         if key in ("$and", "$or", "$not"):
             for inner in value if isinstance(value, list) else [value]:
                 yield from _conditions_in(inner, parents)
@@ -58,7 +60,7 @@ def _conditions_in(encoded: Any, parents: _Steps = ()) -> Iterator[tuple[_Steps,
         else:
             yield (*parents, *_steps(key)), value
             for operator, other in value.items():
-                if operator.endswith("Field") and isinstance(other, str):
+                if str(operator).endswith("Field") and isinstance(other, str):
                     yield (*parents, *_steps(other)), [operator]
             yield from _conditions_in(value.get("any", {}), (*parents, *_steps(key), "*"))
 
@@ -164,8 +166,8 @@ def _require_known_fields(model: Any, changes: object) -> None:
     if isinstance(changes, Mapping):
         visit(_layout_of(model), changes, ())
     for operation in changes if isinstance(changes, list) else ():
-        if isinstance(operation, Mapping) and operation.get("op") in ("add", "replace", "increment", "copy", "move"):
-            value = operation.get("value", True)
+        if isinstance(operation, Mapping) and operation.get("op") in _STORING_OPERATIONS:
+            value = True if operation["op"] == "compute" else operation.get("value", True)
             for step in reversed(_steps(str(operation["path"])) if operation.get("path") else ()):
                 value = {step: value}
             visit(_layout_of(model), value, ())

@@ -21,6 +21,7 @@ from .conversions import _is_stored_alike
 from .decimals import _ARRAY_END, _PatchDecimal
 from .defaults import _stored_result
 from .errors import Document
+from .expressions import _gives_integer
 from .layouts import _layout_of
 from .loading import _ARRAYS
 from .models import _SCALARS, _attempt, _dump_model, _is_model, _with_own_forms
@@ -206,7 +207,7 @@ def _fits_any_document(db: _Cluster, model: Any, changes: Any) -> bool:
         if place.field and _depends_on_read(place, value):
             return False
         if _kind_of(value) == "change":
-            return _operation_fits(db, place, value.operation)
+            return _operation_fits(db, model, place, value.operation)
         if value is None:
             return _may_be_missing(place)
         if not isinstance(value, Mapping):
@@ -270,7 +271,7 @@ def _depends_on_read(place: _TypedPlace, value: Any) -> bool:
     return has_parts and not is_replaced and op != "remove"
 
 
-def _operation_fits(db: _Cluster, place: _TypedPlace, operation: Document) -> bool:
+def _operation_fits(db: _Cluster, model: Any, place: _TypedPlace, operation: Document) -> bool:
     op, hint = operation.get("op"), place.only_type()
     if op in ("add", "replace"):
         return _value_fits(db, place, operation.get("value"))
@@ -279,6 +280,9 @@ def _operation_fits(db: _Cluster, place: _TypedPlace, operation: Document) -> bo
     if op == "increment":
         are_whole = all(type(operation.get(name, 0)) is int for name in ("value", "from"))
         return place.hint is Any or hint in (float, Decimal) or (hint is int and are_whole)
+    if op == "compute":
+        is_whole = _gives_integer(operation.get("value"), lambda path: _place_at(model, path).only_type() is int)
+        return place.hint is Any or hint in (float, Decimal) or (hint is int and is_whole)
     if op in ("include", "exclude"):
         is_array = place.hint is Any or _ARRAYS.get(get_origin(hint) or hint) in (list, set, frozenset)
         element = place.child(_ARRAY_END)

@@ -12,13 +12,10 @@ from .calls import _R
 from .cluster import _Cluster
 from .errors import Document
 from .field_rules import _rules_of
-from .filters import _encode_filter, _filtered_collections, _refuse_has, _refuse_ne_with_list, _Selection
+from .filters import _encode_filter, _filtered_collections, _refuse_ne_with_list, _Selection
 from .joins import _AddedFields, _joined_collections, _Joining, _masked_error
 from .loading import _load_document
-from .names import (
-    _conditions_in, _filter_paths, _has_names_to_check, _listed_paths, _require_query_names, _sort_paths, _Steps,
-    _steps,
-)
+from .names import _conditions_in, _has_names_to_check, _listed_paths, _require_query_names, _sort_paths, _Steps, _steps
 from .values import _stringify
 
 T = TypeVar("T", bound=Any)  # A dict or a model. With this bound, generic code may still read fields of a T.
@@ -37,6 +34,7 @@ class _Named(Generic[_Stored]):
 _Source = Union[_Named[Any], Id]
 Expand = Mapping[str, _Source]
 Collation = Optional[Literal["caseless"]]
+Nulls = Optional[Literal["last"]]
 Words = Optional[Literal["all", "any", "typing"]]
 
 if TYPE_CHECKING:
@@ -178,10 +176,12 @@ def _added_fields(db: _Cluster, collection: object, join: object, compute: objec
     return None if join is None and compute is None else _AddedFields(collection, join, compute, db._time_format)
 
 
-def _order(sort: object, collation: object) -> Document:
+def _order(sort: object, collation: object, nulls: object) -> Document:
     if collation not in (None, "caseless"):
         raise _wrong("collation", collation, '"caseless" or None')
-    return {"sort": _fields("sort", sort), "collation": collation}
+    if nulls not in (None, "last"):
+        raise _wrong("nulls", nulls, '"last" or None')
+    return {"sort": _fields("sort", sort), "collation": collation, "nulls": nulls}
 
 
 def _words(q: object, search: object) -> Document:
@@ -216,9 +216,8 @@ def _matches(
 ) -> _Query:
     filter = {} if filter is None else filter
     if added:
-        selection = _encode_filter(added.with_times_as_text(filter), db._time_format)
+        selection = added.encode_filter(filter)
         parameters.update(added.parameters())
-        added.require_names(*_filter_paths(selection.whole))
         added.require_names(*_parameter_paths(parameters | _words(q, search)))
         return _Query(_collection_name(collection), selection, {**_words(q, search), **parameters})
 
@@ -237,11 +236,12 @@ def _parameter_paths(given: Document) -> tuple[list[_Steps], list[_Steps]]:
     """Returns the paths that the parameters compare, and those that they order or add up."""
     sorted_by = [] if "group" in given else _sort_paths(given.get("sort"))  # The order of groups names their totals.
     totals = _listed_paths(*map(given.get, ("sum", "min", "max", "avg")))
-    return list(_listed_paths(given.get("group"), given.get("search"))), [*sorted_by, *totals]
+    return list(_listed_paths(*map(given.get, ("group", "count_distinct", "search")))), [*sorted_by, *totals]
 
 
 def _matches_to_change(
-    db: _Cluster, collection: object, filter: object, q: object, search: object, sort: object, collation: object
+    db: _Cluster, collection: object, filter: object, q: object, search: object, sort: object, collation: object,
+    nulls: object,
 ) -> _Query:
     """A change needs a filter, and an empty search box must not change everything."""
     if q is None or (isinstance(q, str) and not (q := q.strip())):
@@ -250,25 +250,23 @@ def _matches_to_change(
     if q is None and search is not None:
         raise TypeError("search only names the fields in which q is looked for, but q is missing.")
     name, selection = _collection_name(collection), _encode_filter(filter, db._time_format, _model_of(collection))
-    _refuse_has(
-        selection.whole, "A change by filter cannot use $has. List the matches in a transaction, and change each."
-    )
     _refuse_ne_with_list(selection.whole)
-    query = _Query(name, selection, {**_words(q, search), **_order(sort, collation)})
+    query = _Query(name, selection, {**_words(q, search), **_order(sort, collation, nulls)})
     _require_parameter_names(query, collection)
     return query
 
 
 def _list_query(
-    db: _Cluster, collection: object, filter: object, sort: object, collation: object, limit: object, offset: object,
-    fields: object, expand: object, q: object, search: object, join: object, compute: object, into: object, *,
-    counts: bool,
+    db: _Cluster, collection: object, filter: object, sort: object, collation: object, nulls: object, limit: object,
+    offset: object, fields: object, expand: object, q: object, search: object, join: object, compute: object,
+    into: object, *, counts: bool,
 ) -> _Query:
     encoded, expanded = _encode_expand(expand)
     joining = _joining_of(db, collection, expand, join, compute, into)
     query = _matches(
-        db, collection, filter, q, search, joining, **_order(sort, collation), offset=_optional_count("offset", offset),
-        fields=_fields("fields", fields), expand=encoded, count=None if counts else False,
+        db, collection, filter, q, search, joining, **_order(sort, collation, nulls),
+        offset=_optional_count("offset", offset), fields=_fields("fields", fields), expand=encoded,
+        count=None if counts else False,
     )
     load: Callable[[Document], Any] | None
     if joining:
@@ -285,14 +283,14 @@ def _list_query(
 
 
 def _first_query(
-    db: _Cluster, collection: object, filter: object, sort: object, collation: object, offset: object, fields: object,
-    expand: object, q: object, search: object, join: object, compute: object, into: object,
+    db: _Cluster, collection: object, filter: object, sort: object, collation: object, nulls: object, offset: object,
+    fields: object, expand: object, q: object, search: object, join: object, compute: object, into: object,
 ) -> _Query:
     """An unset variable must not return an arbitrary document."""
     if filter is None:
         raise _wrong("The filter", filter, "a dict. {} matches all documents")
     return _list_query(
-        db, collection, filter, sort, collation, 1, offset, fields, expand, q, search, join, compute, into,
+        db, collection, filter, sort, collation, nulls, 1, offset, fields, expand, q, search, join, compute, into,
         counts=False,
     )
 
@@ -325,12 +323,12 @@ def _encode_having(db: _Cluster, having: object, added: _AddedFields | None, per
 
 
 def _groups_query(
-    db: _Cluster, collection: object, filter: object, sort: object, collation: object, limit: object, offset: object,
-    q: object, search: object, *, by: object, buckets: object, having: object, join: object, compute: object,
-    **totals: object,
+    db: _Cluster, collection: object, filter: object, sort: object, collation: object, nulls: object, limit: object,
+    offset: object, q: object, search: object, *, by: object, buckets: object, having: object, join: object,
+    compute: object, **totals: object,
 ) -> _Query:
     if not (by or any(totals.values())):
-        raise TypeError("groups() needs by, sum, min, max or avg.")
+        raise TypeError("groups() needs by, sum, min, max, avg or count_distinct.")
     fields_of_totals = {name: _fields(name, fields) for name, fields in totals.items()}
     group = _fields("by", by)
     added = _added_fields(db, collection, join, compute)
@@ -340,7 +338,7 @@ def _groups_query(
     edges, periods = _encode_buckets(buckets, group, db._time_format, added)
     query = _matches(
         db, collection, filter, q, search, added, group=group, buckets=edges, **fields_of_totals,
-        **_order(sort, collation), offset=_optional_count("offset", offset),
+        **_order(sort, collation, nulls), offset=_optional_count("offset", offset),
     )
     if having is not None:
         query = query.with_parameters(having=_encode_having(db, having, added, periods.field if periods else None))

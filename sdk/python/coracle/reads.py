@@ -16,7 +16,7 @@ from .matches import _PAGE_MAX, _send_reads
 from .microseconds import _exact_times, _knowing_digits
 from .operators import Filter
 from .queries import (
-    Collation, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _encode_expand, _first_query,
+    Collation, Expand, Nulls, Page, Row, Scored, T, Words, _count_query, _document_path, _encode_expand, _first_query,
     _groups_query, _joining_of, _list_query, _load, _load_row, _model_of, _Named, _Query, _ranked, _Source,
 )
 from .where import _NO_WHERE, _filter_of_document
@@ -92,7 +92,7 @@ class View:
         if where is not _NO_WHERE or compute is not None:
             filter = _filter_of_document(self._db, _model_of(collection), id, where)
             query = _first_query(
-                self._db, collection, filter, None, None, None, None, expand, None, None, join, compute, into
+                self._db, collection, filter, None, None, None, None, None, expand, None, None, join, compute, into
             )
             return self._one_page(query, lambda page: next(iter(page.documents), None))
         request: Document = {"path": _document_path(collection, id)}
@@ -109,69 +109,70 @@ class View:
     @overload
     def page(
         self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int = 100, offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
-        search: Fields = None, match: str | None = None, words: Words = None, join: _Relationships | None = None,
+        nulls: Nulls = None, limit: int = 100, offset: int | None = None, fields: Fields = None, expand: None = None,
+        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
+        join: _Relationships | None = None,
     ) -> Read[Page[T]]: ...
 
     @overload
     def page(
         self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
-        search: Fields = None, match: str | None = None, words: Words = None,
+        nulls: Nulls = None, limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand,
+        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
     ) -> Read[Page[Row[T]]]: ...
 
     @overload
     def page(
         self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
-        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
-        with_score: Literal[True],
+        nulls: Nulls = None, limit: int = 100, offset: int | None = None, fields: Fields = None,
+        expand: Expand | None = None, q: str | None = None, search: Fields = None, match: str | None = None,
+        words: Words = None, with_score: Literal[True],
     ) -> Read[Page[Scored[T]]]: ...
 
     @overload
     def page(
         self, collection: Id, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
-        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
-        with_score: bool = False,
+        nulls: Nulls = None, limit: int = 100, offset: int | None = None, fields: Fields = None,
+        expand: Expand | None = None, q: str | None = None, search: Fields = None, match: str | None = None,
+        words: Words = None, with_score: bool = False,
     ) -> Read[Page[Any]]: ...
 
     @overload
     def page(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int = 100, offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None, join: Join | None = None, compute: Compute | None = None,
-        into: type[_R],
+        nulls: Nulls = None, limit: int = 100, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, match: str | None = None, words: Words = None, join: Join | None = None,
+        compute: Compute | None = None, into: type[_R],
     ) -> Read[Page[_R]]: ...
 
     @overload
     def page(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int = 100, offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None, with_score: bool = False, join: Join,
+        nulls: Nulls = None, limit: int = 100, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, match: str | None = None, words: Words = None, with_score: bool = False, join: Join,
         compute: Compute | None = None, into: type[Any] | None = None,
     ) -> Read[Page[Any]]: ...
 
     @overload
     def page(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int = 100, offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None, with_score: bool = False, compute: Compute,
-        into: type[Any] | None = None,
+        nulls: Nulls = None, limit: int = 100, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, match: str | None = None, words: Words = None, with_score: bool = False,
+        compute: Compute, into: type[Any] | None = None,
     ) -> Read[Page[Any]]: ...
 
     @_exact_times
     def page(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
-        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
-        with_score: bool = False, join: Join | None = None, compute: Compute | None = None,
+        nulls: Nulls = None, limit: int = 100, offset: int | None = None, fields: Fields = None,
+        expand: Expand | None = None, q: str | None = None, search: Fields = None, match: str | None = None,
+        words: Words = None, with_score: bool = False, join: Join | None = None, compute: Compute | None = None,
         into: type[Any] | None = None,
     ) -> Read[Page[Any]]:
         limit = _count("limit", limit)
         query = _list_query(
-            self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, join, compute,
-            into, counts=True,
+            self._db, collection, filter, sort, collation, nulls, limit, offset, fields, expand, q, search, join,
+            compute, into, counts=True,
         )
         return self._one_page(_ranked(query, match, words, with_score), lambda page: page)
 
@@ -186,14 +187,15 @@ class View:
     @_exact_times
     def groups(
         self, collection: _Source, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None,
-        min: Fields = None, max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None, buckets: Buckets = None, having: Filter | None = None,
-        join: Join | None = None, compute: Compute | None = None,
+        min: Fields = None, max: Fields = None, avg: Fields = None, count_distinct: Fields = None, sort: Fields = None,
+        collation: Collation = None, nulls: Nulls = None, limit: int | None = None, offset: int | None = None,
+        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
+        buckets: Buckets = None, having: Filter | None = None, join: Join | None = None, compute: Compute | None = None,
     ) -> Read[list[Document]]:
         query = _groups_query(
-            self._db, collection, filter, sort, collation, limit, offset, q, search,
-            by=by, buckets=buckets, having=having, join=join, compute=compute, sum=sum, min=min, max=max, avg=avg,
+            self._db, collection, filter, sort, collation, nulls, limit, offset, q, search, by=by, buckets=buckets,
+            having=having, join=join, compute=compute, sum=sum, min=min, max=max, avg=avg,
+            count_distinct=count_distinct,
         )
         return self._one_page(_ranked(query, match, words), lambda page: page.documents)
 
@@ -218,7 +220,7 @@ async def _explain(db: _Cluster, collection: _Named[Any], filter: Filter | None,
         if name not in known:
             raise _unknown_option("explain", name, known)
 
-    is_grouped = any(options.get(name) for name in ("by", "sum", "min", "max", "avg"))
+    is_grouped = any(options.get(name) for name in ("by", "sum", "min", "max", "avg", "count_distinct"))
     is_list = _flag("count", options.pop("count", None)) is False and not is_grouped
     if is_list and options.get("limit") is None:
         options["limit"] = _PAGE_MAX

@@ -1,7 +1,9 @@
 """Changes many documents whose results a model must check. Each is written only if it is unchanged since its read.
 
 All results are made before the first write, so a document that the model refuses stops the call in time. Transactions
-only bundle the writes: if one is refused, its writes are sent singly, and a changed document is read again."""
+only bundle the writes: if one is refused, its writes are sent singly, and a changed document is read again.
+
+A revision says nothing about related documents. So with $has, each write also checks that its match still holds."""
 
 from __future__ import annotations
 
@@ -9,7 +11,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
-from .arguments import _LEFT_OUT
+from .arguments import _LEFT_OUT, _segment
 from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
 from .commit import _operation
@@ -31,14 +33,14 @@ _MakeWrite = Callable[["Document | None"], "tuple[str, object] | None"]
 class _Rewrite(NamedTuple):
     id: str
     make: _MakeWrite
-    operation: str | None  # It is None if nothing is to be written.
+    operation: str | None  # With $has, it includes the check. It is None if nothing is to be written.
 
 
 class _Rewriter:
     """A document that does not match the query counts as missing. `change` is the preference that names the change."""
 
     def __init__(self, db: _Cluster, query: _Query, options: Document, change: str) -> None:
-        self._db, self._query = db, query
+        self._db, self._query, self._has_relations = db, query, bool(query.related_collections())
         self._options = {name: value for name, value in options.items() if name != "timestamps"}
         self._url = "/v1/transactions" + ("?timestamps=keep" if "timestamps" in options else "")
         self._headers = {"Prefer": f"{_MINIMAL['Prefer']}, {change}, change-kind=batch"}
@@ -60,7 +62,11 @@ class _Rewriter:
             return _Rewrite(id, make, None)
         conditions = row["revision"] if row else _LEFT_OUT, not row
         operation = _operation(write[0], self._query.collection, id, *conditions, body=write[1], **self._options)
-        return _Rewrite(id, make, _stringify(operation, self._db._time_format))
+        text = _stringify(operation, self._db._time_format)
+        if self._has_relations:
+            path, filter = _segment(self._query.collection), {"$and": [{"id": id}, self._query.selection.whole]}
+            text += "," + _stringify({"method": "check", "path": path, "filter": filter, "if_match": "*"})
+        return _Rewrite(id, make, text)
 
     async def prepare_again(self, id: str, make: _MakeWrite) -> _Rewrite | CoracleError:
         """Reads a document that another client has changed. If its result is refused now, this returns the reason,

@@ -13,7 +13,7 @@ from .joins import Compute, Join, _Relationships
 from .models import _Storable
 from .operators import Filter
 from .patches import Patch
-from .queries import Collation, Expand, Row, T, Words, _Named, _Source
+from .queries import Collation, Expand, Nulls, Row, T, Words, _Named, _Source
 from .reads import Read, View
 from .upsert_keys import Key
 
@@ -58,7 +58,7 @@ class _Get(Protocol[_Plain, _Expanded, _Joined]):
 class _List(Protocol[_Plain, _Expanded, _WithScore, _Joined]):
     @overload
     def __call__(
-        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
         limit: int | None = ..., offset: int | None = None, fields: Fields = None, expand: None = None,
         q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
         join: _Relationships | None = None,
@@ -66,14 +66,14 @@ class _List(Protocol[_Plain, _Expanded, _WithScore, _Joined]):
 
     @overload
     def __call__(
-        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
         limit: int | None = ..., offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
         search: Fields = None, match: str | None = None, words: Words = None,
     ) -> _Expanded: ...
 
     @overload
     def __call__(
-        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
         limit: int | None = ..., offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
         q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
         with_score: Literal[True],
@@ -81,7 +81,7 @@ class _List(Protocol[_Plain, _Expanded, _WithScore, _Joined]):
 
     @overload
     def __call__(
-        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
         limit: int | None = ..., offset: int | None = None, fields: Fields = None, q: str | None = None,
         search: Fields = None, match: str | None = None, words: Words = None,
         join: Join, compute: Compute | None = None, into: type[Any] | None = None, with_score: bool = False,
@@ -89,7 +89,7 @@ class _List(Protocol[_Plain, _Expanded, _WithScore, _Joined]):
 
     @overload
     def __call__(
-        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
         limit: int | None = ..., offset: int | None = None, fields: Fields = None, q: str | None = None,
         search: Fields = None, match: str | None = None, words: Words = None,
         compute: Compute, into: type[Any] | None = None, with_score: bool = False,
@@ -97,7 +97,7 @@ class _List(Protocol[_Plain, _Expanded, _WithScore, _Joined]):
 
     @overload
     def __call__(
-        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
         limit: int | None = ..., offset: int | None = None, fields: Fields = None, q: str | None = None,
         search: Fields = None, match: str | None = None, words: Words = None,
         into: type[Any],
@@ -107,80 +107,76 @@ class _List(Protocol[_Plain, _Expanded, _WithScore, _Joined]):
 class _First(Protocol[_Plain, _Expanded, _Joined]):
     @overload
     def __call__(
-        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
-        fields: Fields = None, expand: None = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None, join: _Relationships | None = None,
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
+        search: Fields = None, match: str | None = None, words: Words = None, join: _Relationships | None = None,
     ) -> _Plain: ...
 
     @overload
     def __call__(
-        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
-        fields: Fields = None, expand: Expand, q: str | None = None, search: Fields = None, match: str | None = None,
-        words: Words = None,
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None,
     ) -> _Expanded: ...
 
     @overload
     def __call__(
-        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
-        fields: Fields = None, q: str | None = None, search: Fields = None, match: str | None = None,
-        words: Words = None,
-        join: Join, compute: Compute | None = None, into: type[Any] | None = None,
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None, join: Join, compute: Compute | None = None,
+        into: type[Any] | None = None,
     ) -> _Joined: ...
 
     @overload
     def __call__(
-        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
-        fields: Fields = None, q: str | None = None, search: Fields = None, match: str | None = None,
-        words: Words = None,
-        compute: Compute, into: type[Any] | None = None,
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None, compute: Compute, into: type[Any] | None = None,
     ) -> _Joined: ...
 
     @overload
     def __call__(
-        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
-        fields: Fields = None, q: str | None = None, search: Fields = None, match: str | None = None,
-        words: Words = None,
-        into: type[Any],
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None, into: type[Any],
     ) -> _Joined: ...
 
 
 class _Paginate(Protocol[_Plain, _Expanded, _Joined]):
     @overload
     def __call__(
-        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
-        cursor: str | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        limit: int = 100, cursor: str | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
         search: Fields = None, match: str | None = None, words: Words = None, join: _Relationships | None = None,
     ) -> _Plain: ...
 
     @overload
     def __call__(
-        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
-        cursor: str | None = None, fields: Fields = None, expand: Expand, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None,
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        limit: int = 100, cursor: str | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
+        search: Fields = None, match: str | None = None, words: Words = None,
     ) -> _Expanded: ...
 
     @overload
     def __call__(
-        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
-        cursor: str | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None,
-        join: Join, compute: Compute | None = None, into: type[Any] | None = None,
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        limit: int = 100, cursor: str | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None, join: Join, compute: Compute | None = None,
+        into: type[Any] | None = None,
     ) -> _Joined: ...
 
     @overload
     def __call__(
-        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
-        cursor: str | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None,
-        compute: Compute, into: type[Any] | None = None,
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        limit: int = 100, cursor: str | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None, compute: Compute, into: type[Any] | None = None,
     ) -> _Joined: ...
 
     @overload
     def __call__(
-        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
-        cursor: str | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None,
-        into: type[Any],
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
+        limit: int = 100, cursor: str | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None, into: type[Any],
     ) -> _Joined: ...
 
 
@@ -255,27 +251,27 @@ class _TransactionFirst(Protocol):
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None, join: _Relationships | None = None,
+        nulls: Nulls = None, offset: int | None = None, fields: Fields = None, expand: None = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None, join: _Relationships | None = None,
     ) -> T | None: ...
 
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None,
+        nulls: Nulls = None, offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None,
     ) -> Row[T] | None: ...
 
     @overload
     def __call__(
-        self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
         offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
         search: Fields = None, only_fields: Fields = None,
     ) -> Document | None: ...
 
     @overload
     def __call__(
-        self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
         offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None, search: Fields = None,
         only_fields: Fields = None,
     ) -> Row[Document] | None: ...
@@ -283,22 +279,23 @@ class _TransactionFirst(Protocol):
     @overload
     def __call__(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None, join: Join | None = None, compute: Compute | None = None, into: type[_R],
+        nulls: Nulls = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None, join: Join | None = None, compute: Compute | None = None,
+        into: type[_R],
     ) -> _R | None: ...
 
     @overload
     def __call__(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None, join: Join, compute: Compute | None = None,
+        nulls: Nulls = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None, join: Join, compute: Compute | None = None,
     ) -> Document | None: ...
 
     @overload
     def __call__(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None, compute: Compute,
+        nulls: Nulls = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None, compute: Compute,
     ) -> Document | None: ...
 
 
@@ -318,27 +315,27 @@ class _AsyncTransactionFirst(Protocol):
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None, join: _Relationships | None = None,
+        nulls: Nulls = None, offset: int | None = None, fields: Fields = None, expand: None = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None, join: _Relationships | None = None,
     ) -> _Later[T | None]: ...
 
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None,
+        nulls: Nulls = None, offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None,
     ) -> _Later[Row[T] | None]: ...
 
     @overload
     def __call__(
-        self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
         offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
         search: Fields = None, only_fields: Fields = None,
     ) -> _Later[Document | None]: ...
 
     @overload
     def __call__(
-        self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None, nulls: Nulls = None,
         offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None, search: Fields = None,
         only_fields: Fields = None,
     ) -> _Later[Row[Document] | None]: ...
@@ -346,22 +343,23 @@ class _AsyncTransactionFirst(Protocol):
     @overload
     def __call__(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None, join: Join | None = None, compute: Compute | None = None, into: type[_R],
+        nulls: Nulls = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None, join: Join | None = None, compute: Compute | None = None,
+        into: type[_R],
     ) -> _Later[_R | None]: ...
 
     @overload
     def __call__(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None, join: Join, compute: Compute | None = None,
+        nulls: Nulls = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None, join: Join, compute: Compute | None = None,
     ) -> _Later[Document | None]: ...
 
     @overload
     def __call__(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None, compute: Compute,
+        nulls: Nulls = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None, compute: Compute,
     ) -> _Later[Document | None]: ...
 
 
@@ -369,44 +367,46 @@ class _TransactionList(Protocol):
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: None = None,
-        q: str | None = None, search: Fields = None, only_fields: Fields = None, join: _Relationships | None = None,
+        nulls: Nulls = None, limit: int | None = None, offset: int | None = None, fields: Fields = None,
+        expand: None = None, q: str | None = None, search: Fields = None, only_fields: Fields = None,
+        join: _Relationships | None = None,
     ) -> list[T]: ...
 
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand,
+        nulls: Nulls = None, limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand,
         q: str | None = None, search: Fields = None, only_fields: Fields = None,
     ) -> list[Row[T]]: ...
 
     @overload
     def __call__(
         self, collection: Id, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
-        q: str | None = None, search: Fields = None, only_fields: Fields = None,
+        nulls: Nulls = None, limit: int | None = None, offset: int | None = None, fields: Fields = None,
+        expand: Expand | None = None, q: str | None = None, search: Fields = None, only_fields: Fields = None,
     ) -> list[Any]: ...
 
     @overload
     def __call__(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None, join: Join | None = None, compute: Compute | None = None,
-        into: type[_R],
+        nulls: Nulls = None, limit: int | None = None, offset: int | None = None, fields: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None, join: Join | None = None,
+        compute: Compute | None = None, into: type[_R],
     ) -> list[_R]: ...
 
     @overload
     def __call__(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None, join: Join, compute: Compute | None = None,
+        nulls: Nulls = None, limit: int | None = None, offset: int | None = None, fields: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None, join: Join,
+        compute: Compute | None = None,
     ) -> list[Document]: ...
 
     @overload
     def __call__(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None, compute: Compute,
+        nulls: Nulls = None, limit: int | None = None, offset: int | None = None, fields: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None, compute: Compute,
     ) -> list[Document]: ...
 
 
@@ -414,44 +414,46 @@ class _AsyncTransactionList(Protocol):
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: None = None,
-        q: str | None = None, search: Fields = None, only_fields: Fields = None, join: _Relationships | None = None,
+        nulls: Nulls = None, limit: int | None = None, offset: int | None = None, fields: Fields = None,
+        expand: None = None, q: str | None = None, search: Fields = None, only_fields: Fields = None,
+        join: _Relationships | None = None,
     ) -> _Later[list[T]]: ...
 
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand,
+        nulls: Nulls = None, limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand,
         q: str | None = None, search: Fields = None, only_fields: Fields = None,
     ) -> _Later[list[Row[T]]]: ...
 
     @overload
     def __call__(
         self, collection: Id, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
-        q: str | None = None, search: Fields = None, only_fields: Fields = None,
+        nulls: Nulls = None, limit: int | None = None, offset: int | None = None, fields: Fields = None,
+        expand: Expand | None = None, q: str | None = None, search: Fields = None, only_fields: Fields = None,
     ) -> _Later[list[Any]]: ...
 
     @overload
     def __call__(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None, join: Join | None = None, compute: Compute | None = None,
-        into: type[_R],
+        nulls: Nulls = None, limit: int | None = None, offset: int | None = None, fields: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None, join: Join | None = None,
+        compute: Compute | None = None, into: type[_R],
     ) -> _Later[list[_R]]: ...
 
     @overload
     def __call__(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None, join: Join, compute: Compute | None = None,
+        nulls: Nulls = None, limit: int | None = None, offset: int | None = None, fields: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None, join: Join,
+        compute: Compute | None = None,
     ) -> _Later[list[Document]]: ...
 
     @overload
     def __call__(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None, compute: Compute,
+        nulls: Nulls = None, limit: int | None = None, offset: int | None = None, fields: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None, compute: Compute,
     ) -> _Later[list[Document]]: ...
 
 

@@ -41,7 +41,7 @@ from .partial import _PartialElements
 from .patch_values import _decimals_in
 from .patches import Patch, _EncodedPatch, _pointer
 from .queries import (
-    Collation, Expand, Page, _count_query, _document_path, _first_query, _groups_query, _list_query, _load,
+    Collation, Expand, Nulls, Page, _count_query, _document_path, _first_query, _groups_query, _list_query, _load,
     _matches_to_change, _model_of, _Query, _Source,
 )
 from .serial_ids import _id_type, _Insert, _lacks_id, _refuse_undeclared_serial, _reserve_for
@@ -153,7 +153,7 @@ class _Transaction:
         if where is not _NO_WHERE or compute is not None:
             filter = _filter_of_document(self._db, _model_of(collection), id, where)
             query = _first_query(
-                self._db, collection, filter, None, None, None, None, None, None, None, join, compute, into
+                self._db, collection, filter, None, None, None, None, None, None, None, None, join, compute, into
             )
             return next(iter((await self._list(collection, query, part)).documents), None)
         if join is not None or into is not None:
@@ -178,7 +178,7 @@ class _Transaction:
         for name in names:
             if name in self._targets:
                 raise TypeError(
-                    f'A read with join, compute or $has would not show the transaction\'s writes to "{name}". Read '
+                    f'A call with join, compute or $has would not show the transaction\'s writes to "{name}". Read '
                     "before them, or read each collection by itself."
                 )
 
@@ -231,12 +231,12 @@ class _Transaction:
     @_exact_times
     async def first(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        offset: int | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None, join: Join | None = None, compute: Compute | None = None,
-        into: type[Any] | None = None,
+        nulls: Nulls = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None, join: Join | None = None,
+        compute: Compute | None = None, into: type[Any] | None = None,
     ) -> Any:
         query = _first_query(
-            self._db, collection, filter, sort, collation, offset, fields, expand, q, search, join, compute, into
+            self._db, collection, filter, sort, collation, nulls, offset, fields, expand, q, search, join, compute, into
         )
         page = await self._list(collection, query, _part_parameters(collection, only_fields, fields))
         return next(iter(page.documents), None)
@@ -245,14 +245,14 @@ class _Transaction:
     @_exact_times
     async def list(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
-        q: str | None = None, search: Fields = None, only_fields: Fields = None, join: Join | None = None,
-        compute: Compute | None = None, into: type[Any] | None = None,
+        nulls: Nulls = None, limit: int | None = None, offset: int | None = None, fields: Fields = None,
+        expand: Expand | None = None, q: str | None = None, search: Fields = None, only_fields: Fields = None,
+        join: Join | None = None, compute: Compute | None = None, into: type[Any] | None = None,
     ) -> builtins.list[Any]:
         """Returns all matches at once."""
         query = _list_query(
-            self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, join, compute,
-            into, counts=False,
+            self._db, collection, filter, sort, collation, nulls, limit, offset, fields, expand, q, search, join,
+            compute, into, counts=False,
         )
         return (await self._list(collection, query, _part_parameters(collection, only_fields, fields))).documents
 
@@ -291,13 +291,15 @@ class _Transaction:
     @_exact_times
     async def groups(
         self, collection: _Source, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None,
-        min: Fields = None, max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
-        limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
-        buckets: Buckets = None, having: Filter | None = None, join: Join | None = None, compute: Compute | None = None,
+        min: Fields = None, max: Fields = None, avg: Fields = None, count_distinct: Fields = None, sort: Fields = None,
+        collation: Collation = None, nulls: Nulls = None, limit: int | None = None, offset: int | None = None,
+        q: str | None = None, search: Fields = None, buckets: Buckets = None, having: Filter | None = None,
+        join: Join | None = None, compute: Compute | None = None,
     ) -> builtins.list[Document]:
         query = _groups_query(
-            self._db, collection, filter, sort, collation, limit, offset, q, search,
-            by=by, buckets=buckets, having=having, join=join, compute=compute, sum=sum, min=min, max=max, avg=avg,
+            self._db, collection, filter, sort, collation, nulls, limit, offset, q, search, by=by, buckets=buckets,
+            having=having, join=join, compute=compute, sum=sum, min=min, max=max, avg=avg,
+            count_distinct=count_distinct,
         )
         return (await self._read(query)).documents
 
@@ -569,12 +571,12 @@ class _Transaction:
     @_required
     async def patch_all(
         self, collection: _Source, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None,
-        limit: int | Literal["all"] = "all", q: str = _LEFT_OUT, search: Fields = None, expires_in: Expiry = None,
-        renew: bool | None = None,
+        nulls: Nulls = None, limit: int | Literal["all"] = "all", q: str = _LEFT_OUT, search: Fields = None,
+        expires_in: Expiry = None, renew: bool | None = None,
     ) -> int:
         """Lists the matches, patches each, and returns their number. If it fails, as with transaction_too_large
         beyond 1,000 writes, the whole transaction fails."""
-        query = _matches_to_change(self._db, collection, filter, q, search, sort, collation)
+        query = _matches_to_change(self._db, collection, filter, q, search, sort, collation, nulls)
         patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew)
         query = query.with_parameters(fields=_fields_for_paths(patch), guard=patch.body)
         needs_read = patch.needs_read()
@@ -595,21 +597,23 @@ class _Transaction:
     @_required
     async def delete_all(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
-        limit: int | Literal["all"] = "all", q: str = _LEFT_OUT, search: Fields = None,
+        nulls: Nulls = None, limit: int | Literal["all"] = "all", q: str = _LEFT_OUT, search: Fields = None,
     ) -> int:
         """Like patch_all(). An empty filter is an error."""
-        query = _matches_to_change(self._db, collection, filter, q, search, sort, collation)
+        query = _matches_to_change(self._db, collection, filter, q, search, sort, collation, nulls)
         query = query.with_parameters(fields="id", guard="delete")
         return await self._change_all(query, limit, lambda document: self.delete(collection, document["id"]))
 
     async def _change_all(self, query: _Query, limit: object, write: Callable[[Document], None]) -> int:
         """Changes that begin together choose their matches from the same state. But a match that was written meanwhile
-        may match no longer, so the change then chooses again. Without combine_writes the commit refuses such a pair."""
+        may match no longer, so the change then chooses again. Without combine_writes the commit refuses such a pair.
+        A $has cannot choose again, so it is refused if a related collection was written meanwhile."""
         most = _WRITES_MAX + 1 if limit == "all" else min(_count("limit", limit, "all"), _WRITES_MAX + 1)
         written = len(self._operations)
         query = query.with_parameters(count=False, etag="content")._replace(limit=most)
         documents = await self._list_to_change(query, written)
         async with self._change_mutex:
+            self._require_unwritten(*query.related_collections())
             ids = self._targets.get(query.collection, {})
             while self._combines and any(ids.get(str(each["id"]), -1) >= written for each in documents):
                 written = len(self._operations)

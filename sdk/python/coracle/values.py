@@ -103,7 +103,8 @@ def _encode_other(time_format: _TimeFormat, value: Any) -> object:
     if _is_model(type(value)):
         return _checked_dump(value, _THROUGH_JSON[time_format])
     if _kind_of(value) == "change":
-        raise TypeError("increment(), include(), exclude() and set_to() work only in a patch, as the value of a field.")
+        changes = "increment(), compute(), include(), exclude() and set_to()"
+        raise TypeError(f"{changes} work only in a patch, as the value of a field.")
     if _kind_of(value) == "operators":
         raise TypeError("An operator such as gt() works only in a filter, as the value of a field.")
     raise TypeError(f"JSON cannot hold a value that is {_describe(value)}. Convert it first.")

@@ -58,7 +58,7 @@ async def _read_long_window(db: _Cluster, query: _Query, fields_since: _FieldsSi
     given, limit = query.parameters, query.limit or 2**53
     sort = _find_sort_keys(given["sort"] or "")
     keys = [(steps, bool(minus)) for minus, name in sort for steps in _listed_paths(name)]
-    order = _row_order(keys, given["collation"] == "caseless")
+    order = _row_order(keys, given["collation"] == "caseless", given["nulls"] == "last")
     paths = list(_listed_paths(given["fields"]))
     roots = _root_fields([*paths, *(steps for steps, _ in keys)]) if paths else None
     words = {name: given.get(name) for name in ("q", "search")}
@@ -140,11 +140,11 @@ def _project(value: Any, paths: Sequence[_Steps]) -> Any:
 # ---- The order of a list
 
 
-def _row_order(keys: Sequence[tuple[_Steps, bool]], is_caseless: bool) -> Callable[[Document], Any]:
+def _row_order(keys: Sequence[tuple[_Steps, bool]], is_caseless: bool, nulls_last: bool) -> Callable[[Document], Any]:
     """Takes the path of each field of `sort`, and whether it descends. Returns a key for sorted()."""
     def compare(first: Document, second: Document) -> int:
         for steps, descends in keys:
-            a, b = (_sort_value(row["document"], steps, is_caseless) for row in (first, second))
+            a, b = (_sort_value(row["document"], steps, is_caseless, nulls_last) for row in (first, second))
             if a is None or b is None:
                 if a is not b:
                     return 1 if a is None else -1
@@ -156,12 +156,14 @@ def _row_order(keys: Sequence[tuple[_Steps, bool]], is_caseless: bool) -> Callab
     return cmp_to_key(compare)
 
 
-def _sort_value(value: Any, steps: _Steps, is_caseless: bool) -> tuple[int, Any] | None:
+def _sort_value(value: Any, steps: _Steps, is_caseless: bool, nulls_last: bool) -> tuple[int, Any] | None:
     """Returns the rank of a field's type, and what a node compares within that type. A missing field has neither."""
     for step in steps:
         if step not in (parts := _named_parts(value)):
             return None
         value = parts[step]
+    if value is None and nulls_last:
+        return None
     if value is None or isinstance(value, bool):
         return 0, (None, False, True).index(value)
     if not isinstance(value, str):

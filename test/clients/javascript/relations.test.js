@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
 import {
-  Coracle, createdAt, defaultNow, gt, gtField, renamedFrom, serial, updatedAt, withRemoved,
+  Coracle, compute, createdAt, defaultNow, gt, gtField, increment, lt, renamedFrom, serial, updatedAt, withRemoved,
 } from '../../../sdk/js/coracle.js';
 import { withCluster } from '../lib/cluster.js';
 
@@ -93,6 +93,65 @@ test('joined documents have the Dates of their models', async () => {
   // An unset variable must not widen a check of permissions.
   await assert.rejects(entries.count({ $has: { ...filter.$has, filter: undefined } }), TypeError);
   await assert.rejects(entries.drop({ filter: undefined }), TypeError);
+});
+
+/** Returns the members 1, 2 and 3, of whom only 1 has a booking, and the filter for those who have none. */
+async function declareMembers(name) {
+  const [members, db] = await declare(name, z.object({ id: serial(z.int()), level: z.int().min(0) }));
+  const [bookings] = await declare(`${name}-bookings`, z.object({ member: z.int() }));
+  await bookings.reference('member', members, { onDelete: 'cascade' });
+  await members.addAll([{ level: 0 }, { level: 0 }, { level: 0 }]);
+  await bookings.add({ member: 1 });
+  return { db, members, bookings, idle: { $not: { $has: { many: bookings, by: 'member' } } } };
+}
+
+test('a patchAll() that reads first spares a member who books meanwhile', async (t) => {
+  const { db, members, bookings, idle } = await declareMembers('spared');
+  const request = db.request.bind(db);
+  t.mock.method(db, 'request', async (method, path, options) => {
+    if (path === '/v1/transactions') await bookings.put('late', { member: 2 });
+    return request(method, path, options);
+  });
+  assert.equal(await members.patchAll(idle, { level: increment() }), 1);
+  assert.deepEqual(idsOf(await members.list({ level: 1 }).toArray()), [3]);
+});
+
+test('a change with $has is refused if it begins with a change of the related documents', async () => {
+  const { db, members, bookings, idle } = await declareMembers('moved');
+  const both = (tx) => [tx.patchAll(bookings, { member: 1 }, { member: 2 }), tx.deleteAll(members, idle)];
+  await assert.rejects(db.transaction((tx) => Promise.all(both(tx))), /would not show/);
+  await assert.rejects(db.transaction((tx) => void both(tx)), /would not show/);
+  assert.equal(await members.count(), 3);
+});
+
+test('compute() stores only what fits the model', async () => {
+  const db = new Coracle(cluster.leader.url);
+  const model = z.object({
+    cents: z.int(), left: z.int().min(0), weight: z.number(), due: z.date(), note: z.string(), lasts: z.iso.duration(),
+  });
+  const items = db.collection('computed', { model });
+  await items.put('a', { cents: 105, left: 2, weight: 0.5, due: AT, note: '', lasts: 'P2D' });
+  const raised = { times: ['cents', 1.1] };
+  assert.equal((await items.patch('a', { cents: compute({ round: [raised, 0] }) })).cents, 116);
+  assert.equal((await items.patch('a', { cents: compute({ if: [{ due: AT }, { plus: ['cents', 'left'] }, null] }) })).cents, 118);
+  const item = await items.patch('a', { weight: compute(raised) });
+  assert.equal(item.weight, 129.8);
+
+  await assert.rejects(items.patch('a', { cents: compute({ times: ['cents', 2 ** 52] }) }), { code: 'increment_out_of_range' });
+  await assert.rejects(items.patch('a', { weight: compute({ if: [{ lasts: lt('P10D') }, 1, 0] }) }), /is a duration/);
+  assert.throws(() => items.list({}, { compute: { x: { if: [{ lasts: lt('P10D') }, 1, 0] } } }), /is a duration/);
+  const lower = { left: compute({ minus: ['left', 2] }) };
+  for (const changes of [{ cents: compute(raised) }, { cents: compute('weight') }, { note: compute(1) }, lower]) {
+    await assert.rejects(items.patch('a', changes), /only a node evaluates/);
+    await assert.rejects(items.patchAll({ left: -1 }, changes), /only a node evaluates/);
+  }
+  assert.deepEqual(await items.get('a'), item);
+
+  // In a transaction, the node shows the result to the model.
+  await db.transaction((tx) => tx.patch(items, 'a', lower));
+  await assert.rejects(db.transaction((tx) => tx.patch(items, 'a', lower)), { code: 'schema_violated' });
+  await assert.rejects(items.upsert({ id: 'a' }, { create: {}, update: { cents: compute(raised) } }), { code: 'schema_violated' });
+  assert.deepEqual(await items.get('a'), { ...item, left: 0 });
 });
 
 test('concurrent transactions decide by a join', async () => {

@@ -111,8 +111,8 @@ test('so do the functions, and the options inside options', async () => {
     jsonSchema: [(options) => client.jsonSchema(z.object({}), options), 'table'],
   };
   const withoutOptions = [
-    'Conflict', 'CoracleError', 'ExactNumber', 'Unavailable', 'createdAt', 'defaultNow', 'exclude', 'include', 'jsonPatch',
-    'renamedFrom', 'serial', 'setTo', 'trustedFilter', 'updatedAt', 'withRemoved',
+    'Conflict', 'CoracleError', 'ExactNumber', 'Unavailable', 'compute', 'createdAt', 'defaultNow', 'exclude', 'include',
+    'jsonPatch', 'renamedFrom', 'serial', 'setTo', 'trustedFilter', 'updatedAt', 'withRemoved',
   ];
   const isOperator = (name) => name in client.exists(); // a chain has each operator as a method
   withoutOptions.push(...Object.keys(client).filter(isOperator));

@@ -13,6 +13,7 @@ const VALUES = {
   $operators: (calls) => calls.reduce((chain, [name, ...given]) => chain[name](...given), coracle),
   $trustedFilter: trustedFilter,
   $increment: ([value, bounds]) => increment(value, bounds),
+  $compute: coracle.compute,
   $include: include,
   $exclude: exclude,
   $setTo: setTo,

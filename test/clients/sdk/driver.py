@@ -49,6 +49,7 @@ VALUES = {
     "$operators": chain_of,
     "$trustedFilter": coracle.trusted_filter,
     "$increment": lambda given: increment(given[0], **given[1]),
+    "$compute": coracle.compute,
     "$include": include,
     "$exclude": exclude,
     "$setTo": lambda value: coracle.set_to(value),

@@ -2,7 +2,7 @@
 // file, and nothing runs it.
 
 import { z } from 'zod';
-import { Coracle, gt, gtField, gteField, isNull, lt, ltField } from '../../../sdk/js/coracle.js';
+import { Coracle, compute, gt, gtField, gteField, isNull, lt, ltField } from '../../../sdk/js/coracle.js';
 import type { Collection, Filter, Numeric } from '../../../sdk/js/coracle.js';
 
 type IsSame<A, B> = 0 extends 1 & A ? false : [A, B] extends [B, A] ? true : false;
@@ -81,6 +81,69 @@ invoices.list({ owd: 1 }, { compute: { owed } });
 invoices.live({}, () => {}, { compute: { owed } });
 // @ts-expect-error
 invoices.deleteAll({ paid: 0 }, { join: { customer } });
+
+// ---- if and round
+
+const late = { if: [{ due: lt(new Date()) }, { round: [owed, 2] }, null] } as const;
+typeOf((await invoices.first({}, { compute: { late } }))!.late).is<Numeric | null>();
+invoices.list({}, { join: { customer }, compute: { owed, big: { if: [{ owed: gt(9), 'customer.name': 'Ada' }, 1, 0] } } });
+customers.list({}, { join: { late: { sum: invoices, by: 'customerId', of: late } } });
+const widenedIf = { if: [{ paid: gt(0) }, 'total', 0] };
+invoices.list({}, { compute: { widenedIf } });
+db.collection('any').list({}, { compute: { late } });
+notes.list({}, { compute: { long: { if: [{ words: gt(99) }, 1, 0] } } });
+// @ts-expect-error
+invoices.list({}, { compute: { late: { if: [{ du: lt(new Date()) }, 1, 0] } } });
+// @ts-expect-error
+invoices.list({}, { compute: { late: { if: [{ paid: { gt: 0 } }, 1, 0] } } });
+// @ts-expect-error
+invoices.list({}, { compute: { late: { if: [{ paid: null }, 1, 0] } } });
+// @ts-expect-error
+invoices.list({}, { compute: { late: { if: [{ paid: 0 }, 'note', 0] } } });
+// @ts-expect-error
+invoices.list({}, { compute: { late: { if: [{ paid: 0 }, 1] } } });
+// @ts-expect-error
+invoices.list({}, { compute: { late: { if: [{ $has: { one: customers, by: 'customerId' } }, 1, 0] } } });
+// @ts-expect-error
+invoices.list({}, { compute: { near: { round: ['totl', 2] } } });
+
+// ---- Changes
+
+invoices.patch('a', { total: compute({ round: [{ times: ['total', 1.1] }, 2] }), paid: compute(late) });
+notes.patchAll({ $has: { one: invoices, by: 'invoiceId' } }, { read: compute('words') });
+customers.deleteAll({ $not: { $has: { many: invoices, by: 'customerId' } } });
+// @ts-expect-error
+invoices.patch('a', { note: compute('total') });
+// @ts-expect-error
+invoices.patch('a', { total: compute({ divide: ['total', 2] }) });
+// @ts-expect-error
+invoices.patch('a', { total: { times: ['total', 2] } });
+// @ts-expect-error
+customers.deleteAll({ $not: { $has: { many: invoices, by: 'customerid' } } });
+// @ts-expect-error
+invoices.patchAll({ $has: { one: customers, by: 'customerId', filter: { nme: 'Ada' } } }, { paid: 0 });
+
+// ---- Distinct counts, and nulls
+
+const [day] = await invoices.groups({}, {
+  by: 'due', countDistinct: 'customerId', sort: '-countDistinct.customerId', having: { 'countDistinct.customerId': gt(1) },
+  nulls: 'last',
+});
+typeOf(day!.countDistinct).is<{ customerId: number }>();
+typeOf((await notes.groups({}, { countDistinct: 'invoiceId' }))[0]!.countDistinct).is<Record<string, number>>();
+const days = { countDistinct: invoices, by: 'customerId', of: 'due' } as const;
+typeOf((await customers.first({ days: gt(1) }, { join: { days } }))!.days).is<number>();
+customers.list({}, { sort: 'since', nulls: 'last', join: { next: { first: invoices, by: 'customerId', sort: 'due', nulls: 'last' } } });
+invoices.live({}, () => {}, { window: { sort: 'due', nulls: 'last' } });
+invoices.claim({ paid: 0 }, { paid: 1 }, { sort: 'due', nulls: 'last' });
+// @ts-expect-error
+invoices.groups({}, { countDistinct: 'customerid' });
+// @ts-expect-error
+invoices.groups({}, { countDistinct: 'customerId', sort: 'count_distinct.customerId' });
+// @ts-expect-error
+customers.list({}, { join: { days: { ...days, of: 'du' } } });
+// @ts-expect-error
+invoices.list({}, { sort: 'due', nulls: 'first' });
 
 // ---- Two fields
 

@@ -68,14 +68,16 @@ def without_padding(documents):
     ({"sort": "-v.1,n"}, "id,v.*.a,padding"),
     ({"sort": "v.1", "collation": "caseless", "limit": 70}, "id,n,v.a,padding"),
     ({"limit": 70}, None),
-], ids=["all", "caseless", "by_id"])
+    ({"sort": "n,v.1", "nulls": "last"}, None),
+], ids=["all", "caseless", "by_id", "nulls"])
 def test_a_long_window_shows_one_moment(connect, cluster, name, window, fields):
     """A page has about 50 documents. Before each request, a transaction moves, adds and removes some."""
     node, chance, numbers, writing = cluster.leader, random.Random(1), itertools.count(120), threading.Lock()
 
     def document():
         values = [{"a": 1, "b": 2}, chance.choice(VALUES)][:chance.choice([1, 2, 2, 2])]
-        return {"v": values, "n": chance.randrange(3), "open": chance.random() < 0.9, "padding": "x" * 40_000}
+        n = chance.choice([0, 1, None])
+        return {"v": values, "n": n, "open": chance.random() < 0.9, "padding": "x" * 40_000}
 
     def note_state():
         short = fields.replace(",padding", "") if fields else "id,v,n,open"

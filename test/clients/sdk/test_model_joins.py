@@ -67,8 +67,7 @@ def test_refusals(db: Any, plain: Any, cards: Any) -> None:
     part = {"many": cards, "by": "board"}
     has = {"$not": {"$has": part}}
     for words, call in [
-        ("cannot use", lambda: plain.delete_all(has)),
-        ("cannot use", lambda: db.transaction(lambda tx: tx.patch_all(plain, has, {"n": 1}))),
+        ("cannot use", lambda: plain.claim(has, {"n": 1})),
         ("cannot use", lambda: plain.live(has, window={"limit": 1})),
         ("The filter is None", lambda: plain.count({"$has": {**part, "filter": None}})),
         ('needs "by"', lambda: plain.get(1, join={"cards": {"many": cards}})),

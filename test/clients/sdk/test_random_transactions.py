@@ -31,7 +31,9 @@ ROUND = 100  # transactions between two comparisons of the data; one leader dies
 TABLES, IDS = ["cards", "lists"], list("abcdefghijkl")
 FIELDS = ["id", "kind", "n", "price", "code", "link"]  # `code` is unique, and `link` is expanded
 DAY = 86400
-TOTALS = ("sum", "min", "max", "avg")
+COMPUTED_PRICE = {"if": [{"n": op.gte(10)}, {"round": [{"times": ["n", 0.25]}, 0]}, {"ifNull": ["price", 1]}]}
+COMPUTED_PRICE_IN_SQL = "CASE WHEN n >= 10 THEN round(n * 0.25) ELSE coalesce(price, 1) END"
+TOTALS = ("sum", "min", "max", "avg", "count_distinct")
 READS = ("get", "get_many", "first", "list", "count", "groups", "patch_all", "delete_all")
 
 
@@ -47,12 +49,14 @@ def draw_call(r):
     document = fields | some(0.7, price=r.randrange(3), link=r.choice(IDS)) | some(0.3, code=r.randrange(30))
     counter = {"$increment": [r.randint(-3, 3), some(0.1, min=0)]}
     patch = some(**document) | some(n=counter) | some(0.1, price=None, code=None) | some(0.1, **{"7": None})
+    if "n" not in patch:  # An expression may not read a field that its patch changes.
+        patch |= some(0.3, price={"$compute": COMPUTED_PRICE})
     where = r.choice([{"kind": fields["kind"]}, {"n": op.lt(fields["n"])}, {"n": op.gte(fields["n"])}])
     anywhere = r.choice([where, {}])
     expiry = r.choice([{}, {}, {"expires_in": DAY * r.randint(1, 9)} | some(renew=False)])
     order, part = some(0.8, sort=r.choice(["n", "-n", "kind,-price"])), some(only_fields=[r.choice(FIELDS[1:])])
     offset, limit = some(offset=r.randint(1, 3)), some(0.7, limit=r.randint(1, 3))
-    totals = some(sum="n", min="n", max="price") | some(0.2, avg="price")
+    totals = some(sum="n", min="n", max="price") | some(0.2, avg="price", count_distinct="link")
     calls = [
         (6, "put", [id, document], expiry),
         (0.3, "put", [id, document], r.choice([{"expires_in": "keep"}, {"if_missing": True}])),
@@ -111,7 +115,8 @@ def run_transaction(client, number):
             if "error" in event:
                 assert event["error"] == "Conflict", event
                 break
-            run.results.append(event["result"] if method in READS else None)
+            result = json.loads(json.dumps(event["result"]).replace('"countDistinct"', '"count_distinct"'))
+            run.results.append(result if method in READS else None)
         event = client.begin("end").event() if "result" in event else client.begin("end", fail="refused").event()
     run.ended, run.is_refused = time.monotonic(), "error" in event
     assert not run.is_refused or event.get("code") == "transaction_failed" or "refused" in event["message"], event
@@ -180,6 +185,7 @@ class Model:
     def groups(self, table, where, **options):
         totals = {total: options.pop(total) for total in TOTALS if total in options}
         columns = "count(*) AS count, coalesce(sum(n), 0) AS sum, min(n) AS min, max(price) AS max, avg(price) AS avg"
+        columns += ", count(DISTINCT link) AS count_distinct"
         return [
             {"group": without_nulls(row, ["kind"]), "count": row["count"]}
             | {total: {field: row[total] and pytest.approx(row[total])} for total, field in totals.items()}
@@ -192,7 +198,9 @@ class Model:
         self.sql(f"INSERT INTO {table} (id, ttl) VALUES ('{id}', {literal(expires_in)}) ON CONFLICT DO NOTHING")
         for field in changes.keys() & {*FIELDS, "ttl"}:
             values[field] = literal(changes[field])
-            if isinstance(changes[field], dict):
+            if changes[field] == {"$compute": COMPUTED_PRICE}:
+                values[field] = COMPUTED_PRICE_IN_SQL
+            elif isinstance(changes[field], dict):
                 amount, bounds = changes[field]["$increment"]
                 require(not bounds or (old or {}).get(field, 0) + amount >= bounds["min"])
                 values[field] = f"coalesce({field}, 0) + {amount}"

@@ -222,7 +222,7 @@ def refuse_misuse(client: Any, lists: str, cards: str) -> None:
     _, fail = methods_of(client, lists)
     link = {"many": cards, "by": "list"}
     has = {"title": "a", "$not": {"$has": link}}
-    errors = [fail("delete_all", has), fail("patch_all", has, {"n": 1}), fail("claim", has, {"n": 1})]
+    errors = [fail("claim", has, {"n": 1})]
     errors += [client.begin(command, lists, has).error() for command in ("live", "changes")]
     for wrong in ({"many": cards}, {**link, "one": cards}, {**link, "where": {"n": 1}}):
         errors += [fail("list", {}, join={"cards": wrong}), fail("count", {"$has": wrong})]

@@ -32,7 +32,7 @@ def ids(documents: Any) -> list[Any]:
     return [each["id"] for each in documents]
 
 
-def test_reports(connect: Any, cluster: Any, name: str) -> None:
+def test_reports(connect: Any, cluster: Any, name: str, language: str) -> None:
     client, customers, invoices = connect(), f"{name}-customers", f"{name}-invoices"
     client.collection(customers, "add_all", CUSTOMERS)
     client.collection(invoices, "add_all", INVOICES)
@@ -40,6 +40,9 @@ def test_reports(connect: Any, cluster: Any, name: str) -> None:
     read_lists(client, invoices, added)
     read_groups(client, invoices, added)
     total_children(client, customers, invoices)
+    count_distinct(client, customers, invoices, "countDistinct" if language == "js" else "count_distinct")
+    sort_nulls_last(client, connect(other=True), customers, invoices)
+    choose_and_round(client, customers, invoices, added)
     refuse_misuse(client, invoices, added)
     decide_in_transactions(client, cluster, customers, invoices, added)
 
@@ -88,6 +91,66 @@ def total_children(client: Any, customers: str, invoices: str) -> None:
     assert call("get", 2, join=join)["max"] == 5
     doubled = {"sum": invoices, "by": "to", "of": {"times": ["total", 2]}}
     assert call("get", 1, join={"doubled": doubled})["doubled"] == 14.6
+
+
+def count_distinct(client: Any, customers: str, invoices: str, distinct: str) -> None:
+    """`distinct` is the client's spelling."""
+    call, _ = methods_of(client, invoices)
+    total, totals, paid = {distinct: ["total", "paid"]}, f"{distinct}.total", f"{distinct}.paid"
+    assert call("groups", {}, **{distinct: "to"}) == [{"group": {}, "count": 4, distinct: {"to": 2}}]
+    zoe = {"group": {"to": 1}, "count": 2, distinct: {"total": 2, "paid": 1}}
+    assert call("groups", {}, by="to", sort=[paid, f"-{totals}"], limit=1, **total) == [zoe]
+    for having in ({totals: op.gt(1)}, {"$not": {"$or": [{totals: 1}]}}, {paid: op.lt_field(totals)}):
+        assert client.read([["groups", invoices, {}, {"by": "to", "having": having, **total}]]) == [[zoe]]
+    assert call("explain", {}, **total)["examined"] == 4
+    join = {"amounts": {distinct: invoices, "by": "to", "of": "total"}}
+    assert [each["amounts"] for each in client.collection(customers, "list", {}, join=join)] == [2, 1, 0]
+
+    begin(client).tx("patch", invoices, 4, {"to": 3})
+    assert client.tx("groups", invoices, {}, **{distinct: "to"})[0][distinct] == {"to": 3}
+    assert "would not show" in client.begin("tx", "list", customers, {}, join=join).error()["message"]
+    assert "error" in end(client, fail="cancelled")
+
+
+def sort_nulls_last(client: Any, other: Any, customers: str, invoices: str) -> None:
+    call, fail = methods_of(client, invoices)
+    last = {"sort": "to", "nulls": "last"}
+    assert ids(call("list", {}, sort="to")) == [4, 1, 3, 2] and ids(call("list", {}, **last)) == [1, 3, 2, 4]
+    assert call("first", {}, **last) == client.read([["page", invoices, {}, last]])[0][0][0] == INVOICES[0]
+    assert [each["group"]["to"] for each in call("groups", {}, by="to", **last)] == [1, 2, None]
+    assert call("claim", {"total": op.gt(0)}, {"total": 0.3}, **last)[0] == INVOICES[0]
+    assert call("patch_all", {"total": op.gt(0)}, {"total": 0.3}, limit=1, **last) == 1
+    assert "nulls" in fail("list", {}, sort="to", nulls="first")["message"]
+
+    cursor = call("paginate", {}, limit=2, **last)["next"]
+    assert ids(other.collection(invoices, "paginate", {}, cursor=cursor, **last)["documents"]) == [2, 4]
+    assert fail("paginate", {}, sort="to", cursor=cursor)["code"] == "invalid_cursor"
+
+    call("patch", 3, {"paid": {"$setTo": None}})
+    first = {"first": invoices, "by": "to", "sort": "paid", "fields": "id"}
+    found = client.collection(customers, "get", 1, join={"a": first, "b": {**first, "nulls": "last"}})
+    assert (found["a"], found["b"]) == ({"id": 3}, {"id": 1})
+    call("patch", 3, {"paid": None})
+
+    begin(client).tx("put", invoices, 1, {"id": 1, "to": None})
+    assert ids(client.tx("list", invoices, {}, **last)) == [3, 2, 1, 4]
+    assert client.tx("delete_all", invoices, {"id": op.is_in([3, 4])}, limit=1, **last) == 1
+    assert client.tx("first", invoices, {}, **last)["id"] == 2
+    assert "error" in end(client, fail="cancelled")
+
+
+def choose_and_round(client: Any, customers: str, invoices: str, added: Any) -> None:
+    call, fail = methods_of(client, invoices)
+    late = {"if": [{"customer.name": "Zoe", "owed": op.gt(0).lt(5)}, {"round": [{"times": ["owed", 1.25]}, 1]}, None]}
+    options = {**added, "compute": {**OWED, "late": late}}
+    assert [each["late"] for each in call("list", {}, **options)] == [0.3, None, None, None]
+    assert call("groups", {}, sum="late", **options)[0]["sum"] == {"late": 0.3}
+    unpaid = {"sum": invoices, "by": "to", "of": {"if": [{"paid": op.is_null()}, "total", 0]}}
+    assert client.collection(customers, "get", 1, join={"unpaid": unpaid})["unpaid"] == 7
+    for value in (None, {"gt": 0}):
+        wrong = {"plus": [1, {"if": [{"paid": value}, 1, 0]}]}
+        assert fail("list", {}, compute={"x": wrong})["error"] == "misuse"
+        assert fail("list", {}, join={"x": {**unpaid, "of": wrong}})["error"] == "misuse"
 
 
 def refuse_misuse(client: Any, invoices: str, added: Any) -> None:
@@ -158,6 +221,9 @@ def test_the_model_of_the_parent_checks_its_paths(cluster: Any, name: str, clien
         lambda: invoices.count({"total": ne_field("c.full_name")}, join=join),
         lambda: invoices.page(sort="c.full_name", join=join),
         lambda: invoices.groups(by="c.full_name", join=join),
+        lambda: invoices.groups(count_distinct="c.full_name", join=join),
+        lambda: invoices.page(compute={"x": {"if": [{"c.full_name": "Ada"}, 1, 0]}}, join=join),
+        lambda: invoices.page(join={"x": {"sum": customers, "by": "pin", "of": {"if": [{"full_name": "Ada"}, 1, 0]}}}),
         lambda: invoices.page(join={"last": {"max": customers, "by": "pin", "of": "full_name"}}),
     ):
         with pytest.raises(TypeError, match='as "fullName"'):
@@ -169,6 +235,8 @@ def test_the_model_of_the_parent_checks_its_paths(cluster: Any, name: str, clien
         run(invoices.paginate(sort="c.pin", **masked))
     with pytest.raises(TypeError, match="masked fields"):
         run(invoices.page(compute={"next": {"plus": ["c.pin", 1]}}, **masked))
+    with pytest.raises(TypeError, match="masked fields"):
+        run(invoices.page(compute={"guess": {"if": [{"c.pin": 7}, 1, 0]}}, **masked))
     with pytest.raises(TypeError, match="masked fields"):
         run(invoices.page(join={"top": {"max": masking, "by": "id", "of": "pin"}}))
 

@@ -11,7 +11,7 @@ import pytest
 from test_model_faults import db, of, plain  # noqa: F401
 from test_model_validators import WRITES
 
-from coracle import json_schema
+from coracle import compute, json_schema
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -61,6 +61,15 @@ def test_a_value_that_does_not_fit_is_not_read(of: Any, plain: Any, tables: Any)
     plain.put("b", {"day": "2026-03-01"})
     with pytest.raises(pydantic.ValidationError, match="total"):
         of(Bill).get("b")
+
+
+def test_a_computed_decimal(of: Any, plain: Any, tables: Any) -> None:
+    Bill, _ = tables
+    plain.put("a", STORED)
+    raised = compute({"if": [{"day": DAY}, {"round": [{"times": ["total", Decimal("1.07")]}, 2]}, "total"]})
+    assert of(Bill).patch("a", {"total": raised}).total == Decimal("21.29")
+    with pytest.raises(TypeError, match="only a node evaluates"):
+        of(Bill).patch("a", {"day": raised})
 
 
 def test_a_table_within_a_model_is_refused(of: Any, plain: Any, tables: Any) -> None:

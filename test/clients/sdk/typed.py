@@ -8,7 +8,7 @@ from typing import TypedDict
 from coracle import (
     AsyncCoracle, AsyncJob, AsyncTransaction, Conflict, Coracle, Document, Job, Page, Row, T, Transaction, increment,
 )
-from coracle import CreatedAt, Filter, json_patch, json_schema
+from coracle import CreatedAt, Filter, compute, json_patch, json_schema
 from coracle import eq, eq_caseless, gt, gte, is_in, is_not_null, some, trusted_filter
 
 
@@ -127,6 +127,13 @@ owned: list[Owned] = tickets.page(join=owner, into=Owned).documents
 owned = tickets.page(compute={"owed": {"minus": ["billed", {"ifNull": ["paid", 0]}]}}, into=Owned).documents
 print(next(tickets.list(compute={"twice": {"times": ["billed", 2]}}))["twice"], tickets.count(join=owner) + 1)
 print(tickets.groups(join=owner, by="owner.name", having={"count": gt(1)})[0]["count"])
+tickets.list(compute={"late": {"if": [{"replies": gt(1)}, {"round": ["billed", 2]}, None]}}, sort="late", nulls="last")
+tickets.groups(by="user", count_distinct=["subject"], sort="-count_distinct.subject", nulls="last")
+tickets.live(window={"sort": "user", "nulls": "last"})
+tickets.patch_all({"$has": {"many": "replies", "by": "ticket"}}, {"billed": compute({"times": ["billed", 1.1]})})
+db.transaction(lambda tx: tx.list(tickets, sort="user", nulls="last"))
+tickets.page(sort="user", nulls="first")  # type: ignore
+compute(["billed", 2])  # type: ignore
 tickets.list(compute="billed * 2")  # type: ignore
 tickets.list(having={"count": 1})  # type: ignore
 
