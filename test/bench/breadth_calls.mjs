@@ -7,7 +7,8 @@ import { createInterface } from 'node:readline';
 
 const [via, folder, postgresPort] = process.argv.slice(2);
 const require = createRequire(new URL('../clients/', import.meta.url));
-const { Coracle, gte, increment, isIn, serial } = await import(`${folder}/coracle.mjs`); // as the node serves it
+const served = await import(`${folder}/coracle.mjs`); // as the node serves it
+const { Coracle, compute, gt, gte, increment, isIn, lt, serial } = served;
 const loaded = require('postgres');
 const postgres = loaded.default ?? loaded;
 const { z } = require('zod');
@@ -45,6 +46,26 @@ const HOME = { home: { one: 'depots', by: 'depot' } };
 const LOAD = { load: { times: ['depot', 'home.id'] } };
 const loads = (groups) => groups.map((g) => [g.group['home.name'], g.count, g.sum.load]).sort();
 const NEWEST = { many: 'parcels', by: 'depot', sort: '-sent', limit: 10 };
+const HEAVY = { heavy: { if: [{ fragile: true, weight: gt(4500) }, 1, 0] } };
+const heavyOnes = (groups) => groups.map((g) => [g.group.depot, g.count, g.sum.heavy]).sort();
+const BY_WEIGHT = { round: [{ times: ['weight', 1.1] }, 0] };
+const AT_SOME_HUBS = { $has: { one: 'hubs', by: 'depot', filter: { name: lt('m') } } };
+
+/** Prepares the bulk changes that follow the delete, for plain HTTP too. Each gets all parcels again. */
+function reloading({ db, data, table }, computeAll, patchRelated) {
+  const [c, hubs] = [db.collection(table), db.collection('hubs')];
+  const reload = () => c.drop().then(() => c.addAll(data.parcels));
+  return {
+    'prepare_bulk compute': () => reload().then(() => computeAll),
+    async 'prepare_bulk $has'() {
+      await reload();
+      await hubs.schema(data.hubs, { table: true });
+      await hubs.addAll(data.depots, { existing: 'replace' });
+      await c.reference('depot', hubs);
+      return patchRelated;
+    },
+  };
+}
 
 function client({ db, data, table }) {
   const c = db.collection(table, hasModel ? { model: Parcel } : {}),
@@ -94,6 +115,16 @@ function client({ db, data, table }) {
       await c.schema(data.wider, { existing: 'fill' });
     },
     deleteAll: () => c.deleteAll(NOT_DONE),
+    ...reloading(
+      { db, data, table },
+      () => c.patchAll(NOT_DONE, { tries: compute(BY_WEIGHT) }),
+      () => c.patchAll(AT_SOME_HUBS, { tries: 8 }),
+    ),
+    distinct: async () =>
+      (await c.groups({}, { by: 'state', countDistinct: 'depot' }))
+        .map((g) => [g.group.state, g.countDistinct.depot])
+        .sort(),
+    conditional: async () => heavyOnes(await c.groups({}, { compute: HEAVY, by: 'depot', sum: 'heavy' })),
     getMany: () => c.getMany(data.ids),
     list: () => c.list({}, { sort: 'sent' }).toArray(),
     'list, no index': () => c.list({}, { sort: ['weight', 'code'] }).toArray(),
@@ -143,7 +174,7 @@ function client({ db, data, table }) {
 }
 
 const agent = new http.Agent({ keepAlive: true });
-function plain({ address, data, table }) {
+function plain({ address, db, data, table }) {
   const send = (method, path, body, headers = {}) =>
     new Promise((resolve, reject) => {
       http
@@ -183,6 +214,8 @@ function plain({ address, data, table }) {
       'Content-Type': 'application/x-ndjson',
       Prefer: 'return=minimal',
     });
+  const patchAll = async (query, patch) =>
+    (await ask('PATCH', `${c}?${new URLSearchParams({ ...query, limit: 'all' })}`, patch)).changed;
   const transact = async (operations) =>
     (await ask('POST', '/v1/transactions', { operations })).results.map((result) => result.body);
   const upserts = (rows) =>
@@ -232,7 +265,7 @@ function plain({ address, data, table }) {
     'tx inserts': async () =>
       brief(await transact(data.txInserts.map((body) => ({ method: 'post', path: table, body })))),
     'tx upserts': async () => brief(await upserts(data.txUpserts)),
-    patchAll: async () => (await ask('PATCH', `${c}?state:ne=done&limit=all`, { tries: 7 })).changed,
+    patchAll: () => patchAll({ 'state:ne': 'done' }, { tries: 7 }),
     index: async () => {
       await send('PUT', `${c}/indexes/state,weight`);
     },
@@ -240,6 +273,14 @@ function plain({ address, data, table }) {
       await send('PUT', `${c}/schema/current?existing=fill`, data.wider);
     },
     deleteAll: async () => (await ask('DELETE', `${c}?state:ne=done&limit=all`)).changed,
+    ...reloading(
+      { db, data, table },
+      () => patchAll({ 'state:ne': 'done' }, [{ op: 'compute', path: '/tries', value: BY_WEIGHT }]),
+      () => patchAll({ filter: JSON.stringify(AT_SOME_HUBS) }, { tries: 8 }),
+    ),
+    distinct: async () =>
+      (await read({ group: 'state', count_distinct: 'depot' })).map((g) => [g.group.state, g.count_distinct.depot]).sort(),
+    conditional: async () => heavyOnes(await read({ compute: JSON.stringify(HEAVY), group: 'depot', sum: 'heavy' })),
     getMany: async () =>
       (
         await each(chunks(data.ids, 1000), (ids) =>
@@ -291,6 +332,11 @@ function driver({ sql, data, table }) {
   const insert = (s, row) => one(s`insert into ${t} ${s(row)} returning *`);
   const upsert = (s, rows) =>
     all(s`insert into ${t} ${s(rows)} on conflict (code) do update set tries = ${t}.tries + 1 returning *`);
+  async function reload() {
+    await sql`truncate ${t}`;
+    await each(chunks(data.parcels, 200), (rows) => sql`insert into ${t} ${sql(rows)}`);
+    await sql`vacuum analyze ${t}`;
+  }
   return {
     add: () => each(singles, (row) => insert(sql, row)),
     get: () => each(singles, (_, id) => one(sql`select * from ${t} where id = ${id}`)),
@@ -374,6 +420,23 @@ function driver({ sql, data, table }) {
       await sql`alter table ${t} add insured bool not null default false`;
     },
     deleteAll: async () => (await sql`delete from ${t} where state <> 'done'`).count,
+    async 'prepare_bulk compute'() {
+      await reload();
+      return async () => (await sql`update ${t} set tries = round(weight::numeric * 1.1) where state <> 'done'`).count;
+    },
+    async 'prepare_bulk $has'() {
+      await reload();
+      await sql`alter table ${t} add foreign key (depot) references depots`;
+      await sql`create index on ${t} (depot)`;
+      return async () =>
+        (await sql`update ${t} set tries = 8 where depot in (select id from depots where name < 'm')`).count;
+    },
+    distinct: async () => (await sql`select state, count(distinct depot)::int from parcels group by 1`.values()).sort(),
+    conditional: async () =>
+      (
+        await sql`select depot, count(*)::int, (count(*) filter (where fragile and weight > 4500))::int
+          from parcels group by 1`.values()
+      ).sort(),
     async getMany() {
       const found = new Map(
         (await all(sql`select * from parcels where id = any(${data.ids})`)).map((row) => [row.id, row]),

@@ -29,6 +29,9 @@ NOT_DONE = {"state": coracle.is_in(["new", "road", "held"])}
 NAMES, MARKS, ZIPS = ",".join(FIELDS), ",".join(["%s"] * len(FIELDS)), "01234"
 WITH_HOME = "select p.*, to_json(d) as home from parcels p left join depots d on d.id = p.depot"
 HOME = {"home": {"one": "depots", "by": "depot"}}
+HEAVY = {"heavy": {"if": [{"fragile": True, "weight": coracle.gt(4500)}, 1, 0]}}
+BY_WEIGHT = {"tries": coracle.compute({"round": [{"times": ["weight", 1.1]}, 0]})}
+AT_SOME_HUBS = {"$has": {"one": "hubs", "by": "depot", "filter": {"name": coracle.lt("m")}}}
 
 
 class Address(BaseModel):
@@ -180,6 +183,29 @@ def client(db, data, table):
             for g in await of(c.groups({}, by="address.city", sum="depot"))
         )
 
+    async def distinct():
+        found = await of(c.groups({}, by="state", count_distinct="depot"))
+        return sorted((g["group"]["state"], g["count_distinct"]["depot"]) for g in found)
+
+    async def conditional():
+        found = await of(c.groups({}, compute=HEAVY, by="depot", sum="heavy"))
+        return sorted((g["group"]["depot"], g["count"], g["sum"]["heavy"]) for g in found)
+
+    async def reload():
+        await of(c.drop())
+        await add_all()
+
+    async def prepare_compute():
+        await reload()
+        return lambda: of(c.patch_all(NOT_DONE, BY_WEIGHT))
+
+    async def prepare_has():
+        await reload()
+        await of(db["hubs"].schema(data["hubs"], table=True))
+        await of(db["hubs"].add_all(data["depots"], existing="replace"))
+        await of(c.reference("depot", "hubs"))
+        return lambda: of(c.patch_all(AT_SOME_HUBS, {"tries": 8}))
+
     async def sorted_list(rows):
         return by_id(await gathered(rows))
 
@@ -248,6 +274,10 @@ def client(db, data, table):
         "word part": lambda: each(data["parts"], lambda part, _: gathered(c.list({}, q=part, search="note", limit=20))),
         "paginate": paginate,
         "groups": groups,
+        "distinct": distinct,
+        "conditional": conditional,
+        "prepare_bulk compute": prepare_compute,
+        "prepare_bulk $has": prepare_has,
         "feed": feed,
         "queue": queue,
         "lock": lambda: each(range(50), lock),
@@ -364,6 +394,16 @@ def driver(pg, data, t, connect):
         )
         return sorted(await of(cursor.fetchall()))
 
+    async def sorted_tuples(query):
+        return sorted(await of((await of(pg.cursor(row_factory=tuple_row).execute(query))).fetchall()))
+
+    async def reloaded_for(update, *declarations):
+        await count(f"truncate {t}")
+        await add_all()
+        for statement in (*declarations, f"vacuum analyze {t}"):
+            await count(statement)
+        return lambda: count(update)
+
     async def join_many():
         depots = {row["id"]: {**row, "newest": []} for row in await raw("select * from depots order by id")}
         newest = "select * from parcels where depot = d.id order by sent desc limit 10"
@@ -438,6 +478,18 @@ def driver(pg, data, t, connect):
         "getMany": get_many,
         "paginate": paginate,
         "groups": groups,
+        "distinct": lambda: sorted_tuples("select state, count(distinct depot) from parcels group by 1"),
+        "conditional": lambda: sorted_tuples(
+            "select depot, count(*), count(*) filter (where fragile and weight > 4500) from parcels group by 1"
+        ),
+        "prepare_bulk compute": lambda: reloaded_for(
+            f"update {t} set tries = round(weight::numeric * 1.1) where state <> 'done'"
+        ),
+        "prepare_bulk $has": lambda: reloaded_for(
+            f"update {t} set tries = 8 where depot in (select id from depots where name < 'm')",
+            f"alter table {t} add foreign key (depot) references depots",
+            f"create index on {t} (depot)",
+        ),
         "join many": join_many,
         "queue": queue,
         "lock": lambda: each(range(50), lock),

@@ -6,8 +6,9 @@ import itertools
 import json
 import subprocess
 
-from breadth_data import FIELDS, SCHEMA, WIDER, ndjson, to_csv
+from breadth_data import FIELDS, HUBS, SCHEMA, WIDER, ndjson, to_csv
 from breadth_stage import Stage
+from measure import ask
 from postgres import find_postgres
 
 NAMES = ",".join(FIELDS)
@@ -15,6 +16,9 @@ REPLACED = ",".join(f"{field} = excluded.{field}" for field in FIELDS)
 FROM_JSON = f"insert into many ({NAMES}) select {NAMES} from j,"
 MATCH = "to_tsvector('simple', note) @@ plainto_tsquery('simple', '{}')"
 HOME = '{"home":{"one":"depots","by":"depot"}}'
+HEAVY = '{"heavy":{"if":[{"fragile":true,"weight":{"gt":4500}},1,0]}}'
+BY_WEIGHT = '[{"op":"compute","path":"/tries","value":{"round":[{"times":["weight",1.1]},0]}}]'
+AT_SOME_HUBS = '{"$has":{"one":"hubs","by":"depot","filter":{"name":{"lt":"m"}}}}'
 NUMBERS = itertools.count()
 
 
@@ -185,6 +189,29 @@ def reads(commands):
         ],
         unordered,
     )
+    pair(
+        "distinct",
+        [ours("list", "parcels", "--group", "state", "--count-distinct", "depot")],
+        [
+            as_json(
+                "select json_build_object('state', state) as group, count(*),"
+                " json_build_object('depot', count(distinct depot)) as count_distinct from parcels group by state"
+            )
+        ],
+        unordered,
+    )
+    pair(
+        "conditional",
+        [ours("list", "parcels", "--compute", HEAVY, "--group", "depot", "--sum", "heavy", "--limit", 10**9)],
+        [
+            as_json(
+                "select json_build_object('depot', depot) as group, count(*),"
+                " json_build_object('heavy', count(*) filter (where fragile and weight > 4500)) as sum"
+                " from parcels group by depot"
+            )
+        ],
+        unordered,
+    )
     report = (
         "--join",
         HOME,
@@ -338,12 +365,37 @@ def bulk_changes(commands):
         is_needed=True,
     )
     undo = json.loads(outputs[0])["undo"].split()[1:]  # PostgreSQL has no undo: it puts the rows back from a copy.
-    pair("undo", [[stage.program, *undo, "--yes"]], [psql("insert into many select * from saved")], table="many")
-    stage.drop("many")
+    put_back = psql("insert into many select * from saved")
+    pair("undo", [[stage.program, *undo, "--yes"]], [put_back], table="many", is_needed=True)
     stage.sql("drop table saved")
+
+
+def computed_and_related_changes(commands: Commands) -> None:
+    stage, pair, ours, psql = commands.stage, commands.pair, commands.ours, commands.psql
+    stage.sql("vacuum analyze many")
+    pair(
+        "bulk compute",
+        [ours("patch", "many", "--where", "state:ne=done", BY_WEIGHT, "--yes")],
+        [psql("update many set tries = round(weight::numeric * 1.1) where state <> 'done'")],
+        table="many",
+    )
+
+    (stage.folder / "hubs.ndjson").write_text(ndjson(stage.data["depots"]))
+    ask(stage.node, "PUT", "/v1/collections/hubs/schema/current?table=true", HUBS)
+    stage.run(ours("import", "hubs.ndjson", "--collection", "hubs", "--existing", "replace", "--yes"))
+    ask(stage.node, "PUT", "/v1/collections/many/references/depot?to=hubs")
+    stage.sql("alter table many add foreign key (depot) references depots; create index on many (depot)")
+    stage.sql("vacuum analyze many")
+    pair(
+        "bulk $has",
+        [ours("patch", "many", "--where", AT_SOME_HUBS, '{"tries":8}', "--yes")],
+        [psql("update many set tries = 8 where depot in (select id from depots where name < 'm')")],
+        table="many",
+    )
+    stage.drop("many")
 
 
 def through_commands(stage, results):
     commands = Commands(stage, results)
-    for features in single_documents, reads, backups, imports, bulk_changes:
+    for features in single_documents, reads, backups, imports, bulk_changes, computed_and_related_changes:
         features(commands)

@@ -32,6 +32,7 @@ SCHEMA = record(
     scans={"type": "array", "items": record(at=TIME, place=TEXT, temp={"type": "number"})},
 )
 WIDER = {**SCHEMA, "properties": {**SCHEMA["properties"], "insured": {"type": "boolean", "default": False}}}
+HUBS = record(id=SCHEMA["properties"]["id"], name=TEXT)  # The depots as a table, which a $has in a write needs.
 
 
 SCRIPTS = [("bdfgklmnprstv", "aeioü"), ("бвгдклмнпрст", "аеиоу"), ("βγδκλμνπρτ", "αεηιο")]
@@ -93,6 +94,7 @@ def make_input(seed, rows, is_large):
         "watched": [n + 1 for n, parcel in enumerate(parcels) if parcel["fragile"]][:40],
         "schema": SCHEMA,
         "wider": WIDER,
+        "hubs": HUBS,
     }
 
 
