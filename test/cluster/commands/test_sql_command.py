@@ -355,7 +355,7 @@ def files_of(process, folder):
 @pytest.mark.parametrize("stage", ["copy", "query"])
 def test_a_signal(sql, stage, number):
     """A stopped node keeps the command in its copy. The endless sort gives SQLite a third file."""
-    statement = ENDLESS + "SELECT n, zeroblob(1000) FROM c, customers WHERE n < 5000 OR n < 0 ORDER BY -n"
+    statement = ENDLESS + "SELECT printf('%1000d', n) FROM c WHERE n < (SELECT 1000 * count(*) FROM orders) ORDER BY 1"
     if stage == "copy":
         sql.node.send_signal(signal.SIGSTOP)
     command = subprocess.Popen([BINARY, "sql", statement, "--node", sql.node.address], stdout=subprocess.DEVNULL,
