@@ -168,9 +168,10 @@ bool change_collects_matches(const struct change_job *c) {
 }
 
 /* Returns how many matches to ask the scan for. Each other claim may have taken one. If matches have dropped
- * out, the number doubles, since each request may cost a pass over the collection. */
+ * out, the number doubles, since each request may cost a pass over the collection. With $has, it may
+ * cost one over each related collection too. */
 static uint64_t matches_wanted(const struct exchange *x, const struct change_job *c) {
-  const uint64_t max = change_sorts_by_fields(c) ? SELECTION_SORTED_MAX : PLAN_PASS_MAX;
+  const uint64_t max = change_sorts_by_fields(c) || c->related != NULL ? SELECTION_SORTED_MAX : PLAN_PASS_MAX;
   uint64_t n = c->limit - c->progress->changed_n - c->writer.n;
   if (change_skips_pending_writes(c)) n += claim_permits_in_use(x->api, slice_of_bytes(&c->collection));
   if (c->is_scanning && n < 2 * c->scan.report.given) n = 2 * c->scan.report.given;
