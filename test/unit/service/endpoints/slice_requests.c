@@ -463,7 +463,7 @@ static const struct slice_request cascades[] = {
      "{\"properties\":{\"name\":{\"type\":\"string\"}}}"},
     {200, "PUT", KITS "/1", JSON, "{\"name\":\"$JSON\"}"},
     {200, "POST", "/v1/reads", JSON,
-     "{\"reads\":[{\"path\":\"parts\",\"filter\":" IN_KIT ",\"guard\":true}]}"},
+     "{\"reads\":[{\"path\":\"parts\",\"filter\":" IN_KIT ",\"guard\":true,\"etag\":\"content\"}]}"},
     {200, "PATCH", PARTS "?limit=5&filter=body", JSON KEY("c"),
      "{\"filter\":" IN_KIT ",\"patch\":{" LARGE "}}"},
     {200, "DELETE", PARTS "?limit=all&filter={\"$not\":" IN_KIT "}", NULL, NULL},
