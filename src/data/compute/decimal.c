@@ -92,6 +92,12 @@ bool decimal_add_number(struct decimal *d, struct slice text) {
 }
 
 void decimal_add_scaled(struct decimal *d, int64_t units, uint32_t scale) {
+  if (scale == 0 && units > -LIMB_BASE && units < LIMB_BASE) { /* such as the 1 or 0 of a conditional count */
+    d->limbs[UNITS_LIMB] += units;
+    count_numbers(d, 1);
+    return;
+  }
+
   /* The units begin so many digits above the lowest of their limb. Their parts all have their sign. */
   const size_t place = DECIMAL_DIGITS_MAX - scale;
   const int64_t shift = powers[place % LIMB_DIGITS];

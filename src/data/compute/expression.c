@@ -252,11 +252,6 @@ static enum expression_result read_field(struct operand_values *v, size_t field,
   return RESULT_IS_NUMBER;
 }
 
-static bool apply(const struct expression *e, struct number *result, const struct number *operand) {
-  if (e->kind == EXPRESSION_PLUS) return number_add(result, operand);
-  return e->kind == EXPRESSION_MINUS ? number_subtract(result, operand) : number_multiply(result, operand);
-}
-
 enum expression_result expression_evaluate(const struct expression *e, struct operand_values *values,
                                            struct number *result, size_t *budget) {
   if (e->kind == EXPRESSION_FIELD) return read_field(values, e->field, result, budget);
@@ -290,7 +285,7 @@ enum expression_result expression_evaluate(const struct expression *e, struct op
   for (; outcome == RESULT_IS_NUMBER && next != NULL; next = next->next) {
     struct number operand = {0};
     outcome = expression_evaluate(next, values, &operand, budget);
-    if (outcome == RESULT_IS_NUMBER && !apply(e, result, &operand)) outcome = RESULT_IS_TOO_LARGE;
+    if (outcome == RESULT_IS_NUMBER && !expression_apply(e, result, &operand)) outcome = RESULT_IS_TOO_LARGE;
     budget_spend(budget, result->decimal != NULL ? LONG_UNITS : SHORT_UNITS);
     number_close(&operand);
     if (outcome != RESULT_IS_NUMBER) number_close(result);

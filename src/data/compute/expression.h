@@ -85,6 +85,13 @@ void operand_values_clear(struct operand_values *);
 /* Sets them to what a finished walk has found, whose paths the reader has numbered as the fields. */
 void operand_values_of_finder(struct operand_values *, const struct json_finder *, struct slice document);
 
+/* Applies an operator that is plus, minus or times. Returns false as compute/number.h says. */
+static inline bool expression_apply(const struct expression *e, struct number *result,
+                                    const struct number *operand) {
+  if (e->kind == EXPRESSION_PLUS) return number_add(result, operand);
+  return e->kind == EXPRESSION_MINUS ? number_subtract(result, operand) : number_multiply(result, operand);
+}
+
 enum expression_result {
   RESULT_IS_NUMBER,
   RESULT_IS_NULL,

@@ -128,3 +128,10 @@ enum evaluation if_filter_test(struct if_filter *f, struct operand_values *v, si
   if (evaluation == EVALUATION_HOLDS) progress->held |= own;
   return evaluation;
 }
+
+struct filtered_rows if_filter_test_rows(struct if_filter *f, struct json_columns fields, uint64_t rows,
+                                         size_t *budget) {
+  const struct json_column *by_path[JSON_PATHS_MAX];
+  FOR_EACH_BIT (path, f->paths) by_path[path] = fields.by_path[f->field_of_path[path]];
+  return columns_filter(&f->evaluator, (struct json_columns){by_path, fields.bases}, rows, 0, budget);
+}

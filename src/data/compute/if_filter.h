@@ -4,6 +4,7 @@
 #define CORACLE_COMPUTE_IF_FILTER_H
 
 #include "compute/expression.h"
+#include "filter/columns.h"
 
 /* What the filters of all expressions have used so far. */
 struct if_filter_counts {
@@ -17,5 +18,8 @@ void if_filter_free(struct if_filter *); /* accepts NULL */
 
 /* Tests the current document, and notes the result in its `progress`. Even a budget of 0 makes progress. */
 enum evaluation if_filter_test(struct if_filter *, struct operand_values *, size_t *budget);
+/* Tests rows as columns_filter() does. The columns are by the numbers of the fields. */
+struct filtered_rows if_filter_test_rows(struct if_filter *, struct json_columns, uint64_t rows,
+                                         size_t *budget);
 
 #endif

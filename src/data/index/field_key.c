@@ -58,9 +58,9 @@ static struct slice unfold_time(struct slice text, char storage[ISO_ZONED_BYTES_
 }
 
 /* An escape stands for a control character, which has the same effect on the form. */
-unsigned field_key_note_types(struct slice key, bool is_caseless, uint32_t forms[INDEX_FIELDS_MAX],
-                              uint32_t layouts[INDEX_FIELDS_MAX]) {
-  if (key.n > 0 && key.at[0] == ESCAPE) return 0; /* the key is unknown, so its document is read anyway */
+void field_key_note_types(struct slice key, bool is_caseless, uint32_t forms[INDEX_FIELDS_MAX],
+                          uint32_t layouts[INDEX_FIELDS_MAX], struct part_types *types) {
+  if (key.n > 0 && key.at[0] == ESCAPE) return; /* the key is unknown, so its document is read anyway */
   unsigned summable = 0;
   for (size_t i = 0; key.n > 0; i++) {
     const size_t n = field_key_prefix_bytes(key, 1);
@@ -70,9 +70,10 @@ unsigned field_key_note_types(struct slice key, bool is_caseless, uint32_t forms
       text_add_form(is_caseless ? unfold_time(text, storage) : text, &forms[i], &layouts[i]);
     }
     if (key_rank_is_summable((uint8_t)key.at[0])) summable |= 1U << i;
+    if (key.at[0] == KEY_CONTAINER) types->containers |= 1U << i;
     key = (struct slice){key.at + n, key.n - n};
   }
-  return ~summable;
+  types->unsummable |= ~summable;
 }
 
 bool field_key_take_part(struct slice *rest, struct value_key *part) {

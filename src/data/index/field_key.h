@@ -42,10 +42,15 @@ bool field_key_is_exact(struct slice key);
 static inline bool key_rank_is_summable(uint8_t rank) {
   return rank == KEY_NUMBER || rank == KEY_NULL || rank == KEY_MISSING;
 }
+/* Sets of parts, with a bit for each. */
+struct part_types {
+  unsigned unsummable; /* those that are not summable, or that a key lacks */
+  unsigned containers; /* those with an array or an object */
+};
 /* Adds the form and the layout of each string in a whole key to the sets of its part (filter/instants.h).
- * Returns a bit for each part that is not summable, or that the key lacks. */
-unsigned field_key_note_types(struct slice key, bool is_caseless, uint32_t forms[INDEX_FIELDS_MAX],
-                              uint32_t layouts[INDEX_FIELDS_MAX]);
+ * Adds its parts to `types` too. */
+void field_key_note_types(struct slice key, bool is_caseless, uint32_t forms[INDEX_FIELDS_MAX],
+                          uint32_t layouts[INDEX_FIELDS_MAX], struct part_types *types);
 /* Moves the first part of *rest into *part. Returns false if no part is left. */
 bool field_key_take_part(struct slice *rest, struct value_key *part);
 

@@ -384,8 +384,7 @@ void field_tree_append_leaf(struct field_tree *tree, const struct field_group *g
                             const uint32_t *numbers) {
   struct field_node *leaf = new_leaf_from_groups(tree, groups, groups_n, numbers);
   for (size_t i = 0; i < groups_n; i++)
-    tree->unsummable_parts |=
-        field_key_note_types(groups[i].key, tree->is_caseless, tree->forms, tree->layouts);
+    field_key_note_types(groups[i].key, tree->is_caseless, tree->forms, tree->layouts, &tree->types);
   if (tree->root == NULL) {
     tree->root = leaf;
     tree->entries = leaf->n;
@@ -602,8 +601,8 @@ void field_batch_apply(struct field_batch *batch) {
       remove_entry(c->tree, &probes[i], c->record->number);
     } else {
       insert_entry(c->tree, &probes[i], c->record->number);
-      c->tree->unsummable_parts |= field_key_note_types(field_key_slice(&c->key), c->tree->is_caseless,
-                                                        c->tree->forms, c->tree->layouts);
+      field_key_note_types(field_key_slice(&c->key), c->tree->is_caseless, c->tree->forms, c->tree->layouts,
+                           &c->tree->types);
     }
   }
   batch->n = 0;

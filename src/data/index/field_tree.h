@@ -20,7 +20,7 @@ struct field_tree {
    * them, which can only make a range, a sort or a grouping read more documents. */
   uint32_t forms[INDEX_FIELDS_MAX];
   uint32_t layouts[INDEX_FIELDS_MAX]; /* likewise; see filter/instants.h */
-  unsigned unsummable_parts;          /* bits; likewise, see field_key_note_types() */
+  struct part_types types;            /* likewise */
   bool is_caseless;                   /* its keys have folded strings; set it with `numbers` */
 };
 

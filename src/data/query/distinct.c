@@ -81,6 +81,7 @@ enum group_text_fault distinct_add(struct distinct_set *set, struct distinct_cou
 
 void distinct_add_rows(struct distinct_set *set, struct distinct_count *const counts[],
                        const struct json_column *column, const void *bases, uint64_t rows, size_t *budget) {
+  enum { CACHED_VALUES_MAX = 1024 }; /* the keys of a small set are in the cache anyway */
   struct slice texts[COLUMN_ROWS_MAX];
   uint64_t hashes[COLUMN_ROWS_MAX];
   rows &= column->rows[ROWS_PRESENT] & ~column_find_word(column, bases, rows, JSON_NULL);
@@ -89,6 +90,12 @@ void distinct_add_rows(struct distinct_set *set, struct distinct_count *const co
     if (slice_is(texts[i], "-0")) texts[i] = slice_of("0");
     hashes[i] = hash_of(set, counts[i], texts[i]);
     hash_table_prefetch(&shard_of(set, hashes[i])->table, hashes[i], HASH_LAYOUT(struct distinct_slot));
+  }
+  FOR_EACH_BIT (i, set->values_n > CACHED_VALUES_MAX ? rows : 0) {
+    const struct distinct_shard *shard = shard_of(set, hashes[i]);
+    const struct distinct_slot *slot =
+        hash_table_find(&shard->table, hashes[i], HASH_LAYOUT(struct distinct_slot));
+    if (slot != NULL) __builtin_prefetch(shard->keys.data + slot->key_at);
   }
   FOR_EACH_BIT (i, rows) add_text(set, counts[i], texts[i], hashes[i], budget);
 }

@@ -12,8 +12,8 @@
 
 /* All zero is the count of no values. It may move, and takes all its values through one set. */
 struct distinct_count {
-  uint64_t n;
-  uint64_t number; /* in its set, from its first value on */
+  uint64_t n;      /* the caller may raise it for values that never come again */
+  uint64_t number; /* in its set, from its first value there on; else 0 */
 };
 
 /* Empty if all but `seed` is zero. */

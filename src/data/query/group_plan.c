@@ -84,6 +84,22 @@ static bool are_leading_parts_fixed(const struct group_source *way, const struct
   return first.is_exact && field_tree_prefix_end(tree, field_key_slice(&first)) >= end;
 }
 
+/* Returns true if the only total is a count_distinct whose values come one after the other in each group. The
+ * walk then need not remember them. An array would bring its elements out of turn. */
+static bool can_count_keys(const struct group_plan *p, const struct group_source *way, size_t *budget) {
+  const struct group_layout *l = &way->layout;
+  if (l->totals != TOTALS_IN_KEYS || grouping_totals_n(p->grouping) > 1 || l->counted_n <= l->parts_n)
+    return false;
+  if (!l->is_consecutive || l->characters > 0 || p->found.candidates == 0) return false;
+  if ((way->index->values->types.containers & bits_below(l->counted_n)) != 0) return false;
+  if (l->counted_n == l->parts_n + 1) return true;
+
+  /* Other fields lie between the grouped ones and the counted one. */
+  struct group_source up_to_counted = *way;
+  up_to_counted.layout.leading_n = l->counted_n - 1;
+  return are_leading_parts_fixed(&up_to_counted, &p->found, budget);
+}
+
 /* Estimates the source's runs from a sample. An entry stands for the part of a run that it is. */
 static uint64_t estimate_runs(const struct group_source *way, const struct source *source,
                               uint64_t samples_max, size_t *budget) {
@@ -132,7 +148,7 @@ static double cost_of_matches(const struct group_plan *p, const struct group_sou
   const uint64_t runs =
       ignores_runs ? 0 : smaller_of(scalars, estimate_runs(way, &p->found, SAMPLES, budget));
   uint64_t read = l->totals == TOTALS_IN_DOCUMENTS ? matches : arrays + (l->has_extremes ? runs : 0);
-  if (l->totals == TOTALS_IN_KEYS && l->counted_n > 0 && !ignores_runs)
+  if (l->totals == TOTALS_IN_KEYS && l->counted_n > 0 && !way->counts_keys && !ignores_runs)
     read += smaller_of(scalars, estimate_counted_keys(p, *way, SAMPLES, budget));
   const uint64_t entries = ENTRIES_PER_RUN * runs + (l->totals == TOTALS_IN_KEYS ? scalars : 0);
   return cost_of_documents((double)read) + (double)entries * COST_ENTRY;
@@ -169,6 +185,7 @@ static bool try_ranks(const struct group_plan *p, struct group_source *way, size
   if (p->plan->goal.disabled & NO_TOTALS_IN_KEYS && l->totals == TOTALS_IN_KEYS)
     l->totals = TOTALS_IN_DOCUMENTS;
   if (!are_leading_parts_fixed(way, source, budget)) l->is_consecutive = false;
+  way->counts_keys = can_count_keys(p, way, budget);
   /* Groups with totals are large. If they bypass the table, there may be any number of them. */
   const bool saves_memory = l->totals != TOTALS_NONE && l->grouped != 0 && l->is_consecutive &&
                             p->keeps_few && (ignores_cost || may_overfill_table(p, way, budget));
@@ -196,6 +213,7 @@ static bool try_numbers(const struct group_plan *p, struct group_source *way, si
   if (way->method == GROUPS_BY_NUMBERS && p->found.sure == p->found.candidates)
     return false; /* ranks suffice */
   if (!are_leading_parts_fixed(way, &p->found, budget)) way->layout.is_consecutive = false;
+  way->counts_keys = can_count_keys(p, way, budget);
   way->cost = p->marking_cost + cost_of_numbers(way, &p->found) + cost_of_matches(p, way, p->matches, budget);
   return true;
 }

@@ -19,6 +19,7 @@ struct group_source {
     GROUPS_BY_ELEMENTS, /* likewise, after it has counted the arrays in the tree of elements */
   } method;
   double cost;
+  bool counts_keys; /* see can_count_keys() */
   bool is_required; /* it is used even if the scan is cheaper */
 };
 

@@ -68,8 +68,9 @@ struct group_walk {
   struct extreme extremes[GROUP_TOTALS_MAX]; /* of its added keys */
   unsigned extremes_found;                   /* bit i: extremes[i] is set */
   uint64_t added_end;                        /* the rank that follows the last added entry */
-  bool is_adding;                            /* the budget ran out in the middle of a document */
-  struct bytes values[GROUP_FIELDS_MAX];     /* scratch space; owned */
+  struct value_key counted;              /* with plan.best.counts_keys, the latest value that was counted */
+  bool is_adding;                        /* the budget ran out in the middle of a document */
+  struct bytes values[GROUP_FIELDS_MAX]; /* scratch space; owned */
 };
 
 /* ---- The numbers of the matches ---- */
@@ -367,6 +368,24 @@ static bool note_extreme(struct group_walk *w, size_t total, bool is_max, const 
   return false;
 }
 
+/* Adds a part of a key to a count_distinct. */
+static void count_part(struct group_walk *w, struct group *group, size_t column, const struct value_key *part,
+                       size_t *budget) {
+  if (part->bytes[0] == KEY_MISSING || part->bytes[0] == KEY_NULL || w->groups->error.n > 0) return;
+
+  /* If the scan has added documents to this group, only the set of their values knows whether this one is
+   * new. The walk itself reads only documents with inexact keys, whose values differ from all that come here.
+   */
+  struct distinct_count *count = &group->totals[column - w->groups->grouping->fields_n - 1].distinct;
+  if (w->plan.best.counts_keys && count->number == 0) {
+    /* The entries of one value may come in several pieces. */
+    if (count->n == 0 || !slice_equal(value_key_slice(part), value_key_slice(&w->counted))) count->n++;
+    w->counted = *part;
+    return;
+  }
+  groups_count_value(w->groups, group, column, value_of_part(part, &w->values[0]), budget);
+}
+
 /* Adds the next entries of the run that agree in all their totals. */
 static void add_entries(struct group_walk *w, size_t *budget) {
   const struct grouping *g = w->groups->grouping;
@@ -396,8 +415,7 @@ static void add_entries(struct group_walk *w, size_t *budget) {
         decimal_add_key(group_sum(group, total), number_of_part(part), (uint32_t)count);
       break;
     case KEEPS_VALUES:
-      if (part->bytes[0] != KEY_MISSING && w->groups->error.n == 0)
-        groups_count_value(w->groups, group, column, value_of_part(part, &w->values[0]), budget);
+      count_part(w, group, column, part, budget);
     }
     budget_spend(budget, KEY_UNITS + part->n);
   }
@@ -522,7 +540,7 @@ static void find_summed_parts(struct group_walk *w) {
     else
       w->may_skip_groups = false;
   }
-  if ((w->summed & w->plan.best.index->values->unsummable_parts) != 0) w->may_skip_groups = false;
+  if ((w->summed & w->plan.best.index->values->types.unsummable) != 0) w->may_skip_groups = false;
 }
 
 static void divide_ranges(struct group_walk *w, size_t *budget) {

@@ -94,8 +94,8 @@ static bool require_space(struct groups *g, size_t n, size_t bytes_of_each) {
   if (values_bytes(g) > g->bytes_max / 2) {
     bytes_printf(
         &g->error,
-        "The values of count_distinct need more than %zu MiB. Add filters, or declare an index on the "
-        "counted field, ask for group=FIELD&limit=1, and take the number of groups.",
+        "The values of count_distinct need more than %zu MiB. Add filters. Or ask for no other total, "
+        "and declare an index on the grouped fields, followed by the counted one.",
         g->bytes_max / 1024 / 1024);
     return false;
   }
@@ -651,6 +651,7 @@ static uint64_t find_simple_rows(const struct grouping *grouping, struct json_co
     if (c == grouping->fields_n) continue;
     if (grouping->columns[c].field.rest.n > 0) return 0;
     const struct json_column *column = columns.by_path[grouping->columns[c].field.path];
+    if (column == NULL) continue; /* the caller has left out the open rows of results */
     rows = group_column_sums(&grouping->columns[c]) ? unfit_drop_rows(column, columns, rows)
                                                     : group_text_keep_simple_rows(column, rows);
   }
@@ -732,7 +733,14 @@ static void find_groups_of_rows(struct groups *g, const struct row_keys *keys, u
     /* The highest by_key_bits - 1 bits of the hash choose a pair of slots. */
     slots[i] =
         &g->by_key[2 * (quick_hash(keys->words[i], (keys->bytes[i] + 7) / 8) >> (65 - g->by_key_bits))];
-    __builtin_prefetch(slots[i][0]);
+    __builtin_prefetch(slots[i]);
+  }
+  FOR_EACH_BIT (i, rows) {
+    const struct group *likely = slots[i][0];
+    if (likely == NULL) continue;
+    __builtin_prefetch(likely);
+    __builtin_prefetch(likely->totals);
+    __builtin_prefetch(&likely->totals[totals_n(g->grouping)]); /* its key */
   }
   FOR_EACH_BIT (i, rows) {
     found[i] = slots[i][0];
@@ -746,12 +754,19 @@ static void find_groups_of_rows(struct groups *g, const struct row_keys *keys, u
   }
 }
 
-static void add_total_of_rows(struct groups *g, size_t total, struct json_columns columns, uint64_t rows,
-                              struct group *const groups[], size_t *budget) {
+static void add_total_of_rows(struct groups *g, size_t total, const struct operand_columns *operands,
+                              uint64_t rows, struct group *const groups[], size_t *budget) {
+  const struct json_columns columns = operands->columns;
   const struct group_column *of = column_of_total(g->grouping, total);
   const struct json_column *column = columns.by_path[of->field.path];
   switch (column_types[of->kind].accumulator) {
   case KEEPS_SUM:
+    if (column == NULL) {
+      const struct row_numbers *results = operands->results[of->field.path];
+      FOR_EACH_BIT (i, rows & results->numbers)
+        number_add_to_sum(&results->at[i], &groups[i]->totals[total].sum);
+      break;
+    }
     FOR_EACH_BIT (i, rows & column_numbers(column))
       decimal_add_from_column(&groups[i]->totals[total].sum, column_value(column, columns.bases, i));
     break;
@@ -774,14 +789,16 @@ static void add_total_of_rows(struct groups *g, size_t total, struct json_column
   }
 }
 
-uint64_t groups_add_rows(struct groups *g, struct json_columns columns, uint64_t rows, size_t *budget) {
+uint64_t groups_add_rows(struct groups *g, const struct operand_columns *operands, uint64_t rows,
+                         size_t *budget) {
   enum { ROW_UNITS = 3 };
+  const struct json_columns columns = operands->columns;
   const struct grouping *grouping = g->grouping;
   assert(!g->are_consecutive && !g->has_counted);
   if (rows == 0 || !has_space(g, COLUMN_ROWS_MAX, group_bytes(g, ROW_KEY_BYTES))) return 0;
   rows = find_simple_rows(grouping, columns, rows);
   for (size_t i = 0; i < grouping->paths.n; i++)
-    column_prefetch(columns.by_path[i], columns.bases, rows, budget);
+    if (columns.by_path[i] != NULL) column_prefetch(columns.by_path[i], columns.bases, rows, budget);
   budget_spend(budget, bits_count(rows) * grouping->columns_n * ROW_UNITS);
 
   struct group *groups[COLUMN_ROWS_MAX];
@@ -801,7 +818,7 @@ uint64_t groups_add_rows(struct groups *g, struct json_columns columns, uint64_t
     find_groups_of_rows(g, &keys, rows, groups, budget);
     FOR_EACH_BIT (i, rows) groups[i]->count++;
   }
-  for (size_t i = 0; i < totals_n(grouping); i++) add_total_of_rows(g, i, columns, rows, groups, budget);
+  for (size_t i = 0; i < totals_n(grouping); i++) add_total_of_rows(g, i, operands, rows, groups, budget);
   return rows;
 }
 

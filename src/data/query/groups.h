@@ -27,7 +27,7 @@
 #ifndef CORACLE_QUERY_GROUPS_H
 #define CORACLE_QUERY_GROUPS_H
 
-#include "compute/number.h"
+#include "compute/row_numbers.h"
 #include "query/group_order.h"
 
 enum {
@@ -135,8 +135,9 @@ void groups_begin_values(struct groups *, struct slice id, const struct json_ori
 bool groups_add_document(struct groups *, size_t *budget);
 bool groups_sort(struct groups *, size_t *budget); /* it too may set groups->error */
 
-/* Adds the documents of those rows whose values are simple, and returns these rows. It sets no error. */
-uint64_t groups_add_rows(struct groups *, struct json_columns, uint64_t rows, size_t *budget);
+/* Adds the documents of those rows whose values are simple, and returns these rows. It sets no error.
+ * The operands are by the paths of the grouping, and only sums and averages may have results among them. */
+uint64_t groups_add_rows(struct groups *, const struct operand_columns *, uint64_t rows, size_t *budget);
 
 /* For documents that are known only by their keys. A spelling is any text without NUL that determines a
  * field's value, and is no other value's JSON. Returns the group that groups_find() has given for them, or

@@ -358,7 +358,8 @@ static void decide_rows(struct leaf_scan *l, struct json_column *const all[], bo
   if (goal->taker != NULL) l->decided |= goal->taker->take(goal->taker, columns, l->matches & rows, budget);
   if (l->groups == NULL) return;
   for (size_t i = 0; i < l->groups->grouping->paths.n; i++) by_path[i] = all[l->of_groups[i]];
-  l->decided |= groups_add_rows(l->groups, columns, l->matches & rows, budget);
+  l->decided |=
+      groups_add_rows(l->groups, &(struct operand_columns){.columns = columns}, l->matches & rows, budget);
 }
 
 /* A range without an order may be read from either end. If documents keep replacing those on the page, the

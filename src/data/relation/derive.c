@@ -9,7 +9,7 @@
  * among those that the offset skips. */
 #include "relation/internal.h"
 
-enum { FIELD_UNITS = 4, KEPT_BLOCK_BYTES = 4096 };
+enum { FIELD_UNITS = 4, BATCH_UNITS = 32 * 1024, KEPT_BLOCK_BYTES = 4096 };
 
 /* Memory for the numbers that a sorted list keeps. */
 struct kept_block {
@@ -348,9 +348,14 @@ void deriver_begin_grouping(struct deriver *v, struct groups *groups, struct sli
   }
 }
 
+/* Returns the rows whose stored fields are missing, or are scalars of which the columns have copies. */
 static uint64_t keep_copied_rows(const struct derived *d, uint64_t stored, struct json_columns columns,
                                  uint64_t rows) {
-  FOR_EACH_BIT (i, stored) rows &= column_plain_rows(columns.by_path[d->fields[i].scan_path]);
+  FOR_EACH_BIT (i, stored) {
+    const struct json_column *c = columns.by_path[d->fields[i].scan_path];
+    const uint64_t scalars = c->rows[ROWS_TEXTS] | column_numbers(c) | c->rows[ROWS_WORDS];
+    rows &= (scalars & c->rows[ROWS_COPIED]) | ~(c->rows[ROWS_PRESENT] | c->rows[ROWS_IN_ARRAYS]);
+  }
   return rows;
 }
 
@@ -376,7 +381,7 @@ static bool add_to_one_group(struct deriver *v, size_t *budget) {
 /* A row that is given up half way is left to the scan, which begins it again. */
 static uint64_t group_rows(struct row_taker *taker, struct json_columns columns, uint64_t rows,
                            size_t *budget) {
-  enum { BATCH_UNITS = 32 * 1024, ROW_UNITS = 8 };
+  enum { ROW_UNITS = 8 };
   struct deriver *v = CONTAINER_OF(taker, struct deriver, taker);
   const struct derived *d = v->derived;
   const uint64_t stored = d->of_root & (d->for_filter | d->for_result);
@@ -399,6 +404,49 @@ static uint64_t group_rows(struct row_taker *taker, struct json_columns columns,
   return taken;
 }
 
+/* Returns true if the groups need only stored fields of the root, and sums of what is computed from those. */
+static bool can_compute_in_columns(const struct derived *d) {
+  const uint64_t others = d->for_result & ~d->of_root;
+  FOR_EACH_BIT (i, others)
+    if (d->fields[i].kind != DERIVED_COMPUTED) return false;
+  return d->rest.filter == NULL && (others & d->as_text) == 0;
+}
+
+/* Computes each field for all rows at once, and leaves only the unusual rows to group_rows(). */
+static uint64_t group_columns(struct row_taker *taker, struct json_columns columns, uint64_t rows,
+                              size_t *budget) {
+  struct deriver *v = CONTAINER_OF(taker, struct deriver, taker);
+  const struct derived *d = v->derived;
+  const struct json_column *of_field[DERIVED_FIELDS_MAX], *of_path[JSON_PATHS_MAX];
+  const struct row_numbers *result_of_field[DERIVED_FIELDS_MAX], *result_of_path[JSON_PATHS_MAX];
+  struct row_numbers results[COMPUTED_FIELDS_MAX];
+  const struct operand_columns fields = {{of_field, columns.bases}, result_of_field};
+  if (v->groups->error.n > 0) return 0;
+
+  uint64_t taken = rows;
+  size_t units = BATCH_UNITS;
+  FOR_EACH_BIT (i, d->for_result) {
+    const struct derived_field *f = &d->fields[i];
+    of_field[i] = f->kind == DERIVED_STORED ? columns.by_path[f->scan_path] : NULL;
+    result_of_field[i] = NULL;
+    if (f->kind == DERIVED_STORED) continue;
+    struct row_numbers *result = &results[f->number];
+    result->numbers = result->nulls = 0;
+    expression_evaluate_rows(d->computed[f->number].expression, &fields, taken, result, &units);
+    result_of_field[i] = result;
+    taken = result->numbers | result->nulls;
+  }
+  budget_spend(budget, BATCH_UNITS - units);
+
+  for (size_t path = 0; path < v->groups->grouping->paths.n; path++) {
+    of_path[path] = of_field[d->field_of_grouped[path]];
+    result_of_path[path] = result_of_field[d->field_of_grouped[path]];
+  }
+  taken = groups_add_rows(v->groups, &(struct operand_columns){{of_path, columns.bases}, result_of_path},
+                          taken, budget);
+  return taken | group_rows(taker, columns, rows & ~taken, budget);
+}
+
 struct row_taker *deriver_row_taker(struct deriver *v, struct groups *groups) {
   const struct derived *d = v->derived;
   /* Only the lookup of a plain parent is sure to begin no other scan, which could replace the columns. */
@@ -413,7 +461,7 @@ struct row_taker *deriver_row_taker(struct deriver *v, struct groups *groups) {
     if (group_column_is_extreme(c) && (d->of_root & bit_at(d->field_of_grouped[c->field.path])) != 0)
       return NULL;
 
-  v->taker.take = group_rows;
+  v->taker.take = can_compute_in_columns(d) ? group_columns : group_rows;
   v->groups = groups;
   return &v->taker;
 }

@@ -248,8 +248,9 @@ bool join_fetch_by_id(struct part *, struct slice id, struct document_span *, si
 /* Adds the values of a match. The evaluator has its fields, but lacks its text if columns have decided it. */
 bool total_add_match(struct part *, union total *, const struct evaluator *, const struct store_record *match,
                      size_t *budget);
-/* Adds a child by the values of its query's paths, which are all fit. The total is no min or max. */
-void total_add_values(struct part *, union total *, const struct slice values[], size_t *budget);
+/* Adds a child by a value that is fit, or by the result of its expression. The total is no min or max. */
+void total_add_value(struct part *, union total *, struct slice value, size_t *budget);
+void total_add_number(struct part *, union total *, const struct number *, size_t *budget);
 /* Different values do not add up, so a count_distinct must have none yet. */
 void total_add(struct part *, union total *, const union total *other, size_t *budget);
 void total_close(const struct part *, union total *);
@@ -318,11 +319,5 @@ void parent_walk_free(struct relations *);
 
 size_t row_writer_bytes(const struct row_writer *); /* accepts NULL */
 void row_writer_free(struct row_writer *);          /* accepts NULL */
-
-/* Returns the rows whose value is missing, or is a scalar of which the column has a copy. */
-static inline uint64_t column_plain_rows(const struct json_column *c) {
-  const uint64_t scalars = c->rows[ROWS_TEXTS] | column_numbers(c) | c->rows[ROWS_WORDS];
-  return (scalars & c->rows[ROWS_COPIED]) | ~(c->rows[ROWS_PRESENT] | c->rows[ROWS_IN_ARRAYS]);
-}
 
 #endif

@@ -188,15 +188,13 @@ struct child_reader {
   struct part *part;
 };
 
-/* Has the children's query find the path, and adds its number to a set. */
-static bool include_child_path(struct part *part, struct json_path path, size_t *field, uint64_t *set,
-                               struct bytes *fault) {
+/* Has the children's query find the path. */
+static bool include_child_path(struct part *part, struct json_path path, size_t *field, struct bytes *fault) {
   *field = json_paths_include(&part->selection->query.paths, path);
   if (*field == JSON_PATHS_MAX) {
     bytes_append_string(fault, "It names too many fields.");
     return false;
   }
-  *set |= bit_at(*field);
   return true;
 }
 
@@ -204,7 +202,7 @@ static bool read_child_operand(struct path_reader *reader, struct json_path path
                                struct bytes *fault) {
   struct part *part = CONTAINER_OF(reader, struct child_reader, reader)->part;
   *ARRAY_PUSH(part->all->uses) = (struct path_use){.kind = USE_OPERAND, .owner = part, .path = path};
-  return include_child_path(part, path, field, &part->of_paths, fault);
+  return include_child_path(part, path, field, fault);
 }
 
 static bool read_child_condition(struct path_reader *reader, struct condition *c, size_t fields[2],
@@ -213,9 +211,8 @@ static bool read_child_condition(struct path_reader *reader, struct condition *c
   const struct json_path beginning = {c->field.steps, c->field.n - c->rest.n};
   *ARRAY_PUSH(part->all->uses) =
       (struct path_use){.kind = USE_CONDITION, .owner = part, .path = c->field, .condition = c};
-  return include_child_path(part, beginning, &fields[0], &part->of_tested_paths, fault) &&
-         (c->op != OPERATOR_FIELDS ||
-          include_child_path(part, c->other.field, &fields[1], &part->of_tested_paths, fault));
+  return include_child_path(part, beginning, &fields[0], fault) &&
+         (c->op != OPERATOR_FIELDS || include_child_path(part, c->other.field, &fields[1], fault));
 }
 
 static bool read_of_expression(struct part *part, struct slice value, struct bytes *fault) {
@@ -245,7 +242,6 @@ static bool read_of(struct part *part, struct slice value, struct bytes *fault) 
 
   part->of_path = paths->paths[paths->n - 1];
   part->of = (struct query_field){paths->n - 1, json_path_split(&paths->paths[paths->n - 1])};
-  part->of_paths = bit_at(part->of.path);
   *ARRAY_PUSH(part->all->uses) = (struct path_use){.kind = USE_TOTAL, .owner = part, .path = part->of_path};
   return true;
 }

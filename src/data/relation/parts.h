@@ -62,8 +62,6 @@ struct part {
   struct query_field of;    /* for a total: its field among the paths of its query, which owns the steps */
   struct json_path of_path; /* all those steps */
   const struct expression *of_expression; /* a sum or avg may have this instead; its fields are such paths */
-  uint64_t of_paths;                      /* bits: the paths whose numbers either takes */
-  uint64_t of_tested_paths;               /* bits: those that an `if` tests */
   struct json_paths *derived_paths; /* of its stored fields in relation/derived.h; owned without the steps */
 
   struct part_run *run; /* NULL outside a run */

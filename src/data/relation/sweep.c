@@ -50,24 +50,31 @@ static struct document_span *find_chain(struct part_run *run, struct slice id) {
   return run->is_restricted ? id_map_find(&run->related, id) : id_map_add(&run->related, id);
 }
 
-/* Returns the rows in which each summed path has a short number, null, or no value. An `if` may test any
- * short scalar, and count_distinct takes it too. */
-static uint64_t keep_plain_values(const struct part *part, struct json_columns columns, uint64_t rows) {
+/* Returns the rows whose share of the total the columns tell. An expression puts that into `results`. */
+static uint64_t keep_plain_values(const struct part *part, struct json_columns columns, uint64_t rows,
+                                  struct row_numbers *results, size_t *budget) {
+  enum { BATCH_UNITS = 32 * 1024 };
+  results->numbers = results->nulls = 0;
+  if (part->of_expression != NULL) {
+    size_t units = BATCH_UNITS;
+    expression_evaluate_rows(part->of_expression, &(struct operand_columns){.columns = columns}, rows,
+                             results, &units);
+    budget_spend(budget, BATCH_UNITS - units);
+    return results->numbers | results->nulls;
+  }
   if (part->of.rest.n > 0) return 0;
-  if (!part_sums(part)) return group_text_keep_simple_rows(columns.by_path[part->of.path], rows);
-  FOR_EACH_BIT (path, part->of_paths) rows = unfit_drop_rows(columns.by_path[path], columns, rows);
-  FOR_EACH_BIT (path, part->of_tested_paths) rows &= column_plain_rows(columns.by_path[path]);
-  return rows;
+  const struct json_column *of = columns.by_path[part->of.path];
+  return part_sums(part) ? unfit_drop_rows(of, columns, rows) : group_text_keep_simple_rows(of, rows);
 }
 
-static void add_row_to_total(struct part *part, union total *total, struct json_columns columns, size_t row,
-                             size_t *budget) {
-  struct slice values[JSON_PATHS_MAX];
-  FOR_EACH_BIT (path, part->of_paths | part->of_tested_paths) {
-    const struct slice value = column_value(columns.by_path[path], columns.bases, row);
-    values[path] = value.n > 0 ? value : (struct slice){0};
+static void add_row_to_total(struct part *part, union total *total, struct json_columns columns,
+                             const struct row_numbers *results, size_t row, size_t *budget) {
+  if (part->of_expression != NULL) {
+    if ((results->numbers & bit_at(row)) != 0) total_add_number(part, total, &results->at[row], budget);
+    return;
   }
-  total_add_values(part, total, values, budget);
+  const struct slice value = column_value(columns.by_path[part->of.path], columns.bases, row);
+  if (value.n > 0) total_add_value(part, total, value, budget);
 }
 
 /* A $has, a count or a sum needs no document of a child with one plain id, and plain values. */
@@ -77,20 +84,20 @@ static uint64_t take_rows(struct row_taker *taker, struct json_columns columns, 
   const struct condition *c = part->refers.condition;
   if (c == NULL || c->rest.n > 0 || !(part->is_has || part_gives_number(part))) return 0;
   const struct json_column *by = columns.by_path[c->path];
-  if (part_is_total(part)) rows = keep_plain_values(part, columns, rows);
+  struct row_numbers results;
+  if (part_is_total(part)) rows = keep_plain_values(part, columns, rows, &results, budget);
 
   uint64_t taken = 0;
   FOR_EACH_BIT (i, rows & by->rows[ROWS_COPIED]) {
     const struct slice id = id_spelled_by(column_value(by, columns.bases, i));
     if (id.n == 0) continue;
-    /* The filters of an expression may be long, so the scan gets the other rows, and can pause in them. */
-    if (part->of_tested_paths != 0 && *budget == 0) break;
     taken |= bit_at(i);
     budget_spend(budget, ID_UNITS + id.n);
     struct document_span *chain = find_chain(part->run, id);
     if (chain == NULL || part->is_has) continue;
     chain->n++;
-    if (part_is_total(part)) add_row_to_total(part, swept_total_of(part->run, chain), columns, i, budget);
+    if (part_is_total(part))
+      add_row_to_total(part, swept_total_of(part->run, chain), columns, &results, i, budget);
   }
   return taken;
 }

@@ -21,6 +21,11 @@ static void add_to_sum(struct part *part, union total *total, const struct numbe
   budget_spend(budget, DECIMAL_UNITS);
 }
 
+void total_add_number(struct part *part, union total *total, const struct number *number, size_t *budget) {
+  add_to_sum(part, total, number, budget);
+  total->numbers_n++;
+}
+
 /* Of equal values, such as 1 and 1.0, the least text wins, so the order of the children does not matter. */
 static void keep_extreme(const struct part *part, union total *total, struct slice value, size_t *budget) {
   const bool descends = part->kind == PART_MAX;
@@ -74,9 +79,8 @@ static void add_value(struct part *part, union total *total, struct slice value,
 
   struct number number;
   if (!number_read(&number, value)) total->is_too_large = true;
-  add_to_sum(part, total, &number, budget);
+  total_add_number(part, total, &number, budget);
   number_close(&number);
-  total->numbers_n++;
   budget_spend(budget, VALUE_UNITS + value.n);
 }
 
@@ -88,23 +92,13 @@ static bool add_expression(struct part *part, union total *total, struct operand
   total->is_too_large |= result == RESULT_IS_TOO_LARGE;
   if (result == RESULT_IS_UNFIT) note_unfit(total, child, operands->field, operands->unfit_kind);
   if (result != RESULT_IS_NUMBER) return result != RESULT_IS_PENDING;
-  add_to_sum(part, total, &number, budget);
+  total_add_number(part, total, &number, budget);
   number_close(&number);
-  total->numbers_n++;
   return true;
 }
 
-void total_add_values(struct part *part, union total *total, const struct slice values[], size_t *budget) {
-  if (part->of_expression == NULL) {
-    if (values[part->of.path].at != NULL) add_value(part, total, values[part->of.path], false, NULL, budget);
-    return;
-  }
-  struct operand_values operands;
-  memset(&operands, 0, offsetof(struct operand_values, field));
-  operands.texts = values;
-  /* The values are short, so one row needs no pause. */
-  while (!add_expression(part, total, &operands, NULL, budget)) continue;
-  operand_values_clear(&operands);
+void total_add_value(struct part *part, union total *total, struct slice value, size_t *budget) {
+  add_value(part, total, value, false, NULL, budget);
 }
 
 bool total_add_match(struct part *part, union total *total, const struct evaluator *e,
