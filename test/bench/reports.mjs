@@ -77,7 +77,7 @@ async function sendRead(read) {
 
 /** Like the SQL, a page counts all matches only if the read says so. @param {Call} call */
 async function askCoracle({ read, pages = 1 }) {
-  const isGrouped = ['group', 'sum', 'avg', 'min', 'max'].some((name) => name in read);
+  const isGrouped = ['group', 'sum', 'avg', 'min', 'max', 'count_distinct'].some((name) => name in read);
   const rows = [];
   let page = isGrouped ? read : { count: false, ...read };
   for (let i = 0; i < pages && page.after !== null; i++) {

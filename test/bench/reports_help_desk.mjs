@@ -56,6 +56,104 @@ function makeTables({ any, between, chance, often, table, words }) {
 
 const person = one('people', 'personId', { company: one('companies', 'companyId') });
 
+/** @typedef {(count: number) => {gte: string, lt: string}} Months */
+
+/** @param {string} path @param {string} field @returns {Row} */
+const countOfAll = (path, field) => ({
+  make: () => ({
+    read: { path, count_distinct: field },
+    statement: {
+      text: `select count(*), count(distinct "${field}") "count_distinct.${field}" from ${path}`, values: [],
+    },
+  }),
+});
+
+/** @param {Months} months @returns {Record<string, Row>} */
+const makeDistinctRows = (months) => ({
+  'distinct: few values': countOfAll('tickets', 'channel'),
+  'distinct: few numbers': countOfAll('entries', 'minutes'),
+  'distinct: few values in an index': countOfAll('entries', 'agentId'),
+  'distinct: many values': countOfAll('tickets', 'subject'),
+  'distinct: many values in an index': countOfAll('entries', 'ticketId'),
+  'distinct: people of each channel': {
+    make: (opened = months(12)) => ({
+      read: { path: 'tickets', filter: { opened }, group: 'channel', count_distinct: 'personId' },
+      statement: sql`
+        select channel, count(*), count(distinct "personId") "count_distinct.personId" from tickets
+        where opened >= ${opened.gte} and opened < ${opened.lt} group by 1 order by 1`,
+    }),
+  },
+  'distinct: top tickets by agents': {
+    make: () => ({
+      read: {
+        path: 'entries', group: 'ticketId', count_distinct: 'agentId', sort: '-count_distinct.agentId', limit: 10,
+      },
+      statement: sql`
+        select "ticketId", count(*), count(distinct "agentId") "count_distinct.agentId" from entries
+        group by 1 order by 3 desc, 1 limit 10`,
+    }),
+  },
+  "distinct: join of an agent's people": {
+    make: () => ({
+      read: {
+        path: 'agents', join: { served: { count_distinct: 'tickets', by: 'agentId', of: 'personId' } },
+        sort: '-served,id', limit: 20, fields: 'id,served',
+      },
+      statement: sql`
+        select a.id, count(distinct "personId") served from agents a left join tickets on "agentId" = a.id
+        group by a.id order by served desc, a.id limit 20`,
+    }),
+  },
+  'distinct: join for one page': {
+    calls: 4,
+    make: () => ({
+      read: {
+        path: 'agents', join: { served: { count_distinct: 'tickets', by: 'agentId', of: 'personId' } },
+        limit: 20, fields: 'id,served',
+      },
+      statement: sql`
+        select id, (select count(distinct "personId") from tickets where "agentId" = a.id) served
+        from agents a order by id limit 20`,
+    }),
+  },
+});
+
+const billable = { if: [{ isBillable: true }, 'minutes', 0] };
+
+/** @param {Months} months @returns {Record<string, Row>} */
+const makeConditionalRows = (months) => ({
+  'conditional: billable minutes': {
+    make: () => ({
+      read: { path: 'entries', compute: { billable }, sum: 'billable' },
+      statement: sql`
+        select count(*), sum(case when "isBillable" then minutes else 0 end) "sum.billable" from entries`,
+    }),
+  },
+  'conditional: open and slow by channel': {
+    make: (opened = months(12)) => ({
+      read: {
+        path: 'tickets', filter: { opened }, group: 'channel', sum: 'open,slow',
+        compute: { open: { if: [{ status: 'open' }, 1, 0] }, slow: { if: [{ waitedMinutes: { gt: 120 } }, 1, 0] } },
+      },
+      statement: sql`
+        select channel, count(*), count(*) filter (where status = 'open') "sum.open",
+          count(*) filter (where "waitedMinutes" > 120) "sum.slow"
+        from tickets where opened >= ${opened.gte} and opened < ${opened.lt} group by 1 order by 1`,
+    }),
+  },
+  'conditional: join for each agent': {
+    make: () => ({
+      read: {
+        path: 'agents', join: { billable: { sum: 'entries', by: 'agentId', of: billable } },
+        sort: '-billable,id', limit: 20, fields: 'id,billable',
+      },
+      statement: sql`
+        select a.id, coalesce(sum(minutes) filter (where "isBillable"), 0) billable
+        from agents a left join entries on "agentId" = a.id group by a.id order by billable desc, a.id limit 20`,
+    }),
+  },
+});
+
 /** @param {Random} random @returns {Record<string, Row>} */
 function makeRows({ any, between }) {
   const months = (/** @type {number} */ count, first = between(0, PERIOD - count * MONTH)) => ({
@@ -192,6 +290,8 @@ function makeRows({ any, between }) {
           order by 3 desc, 1`,
       }),
     },
+    ...makeDistinctRows(months),
+    ...makeConditionalRows(months),
   };
 }
 

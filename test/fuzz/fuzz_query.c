@@ -139,6 +139,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
   struct bytes fault = {0}, name = {0};
   const uint8_t choice = fuzz_byte(&in);
   const size_t slice_units = 1u + choice % 64;
+  query.puts_nulls_last = choice >= 128;
   bytes_append_slice(&name, next_text(&in));
   if (memchr(name.data != NULL ? (char *)name.data : "", ':', name.n) == NULL)
     bytes_append_string(&name, endings[choice % (sizeof endings / sizeof *endings)]);

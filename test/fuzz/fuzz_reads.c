@@ -34,6 +34,7 @@ static void write_body(struct fuzz_input *in, struct bytes *out) {
       "'sum':'n','having':{'$not':{'sum.n':{'in':[1,'1',null]},'count':{'eq':{}}}}",
       "'compute':{'x':{'times':['n',{'ifNull':['j',1e30]}]}}", "'sort':'-x,j'", "'compute':{'r':'l.0.r'},'group':'r'",
       "'join':{'j':{'avg':'c','by':'r','of':'n'}}", "'join':{'l':{'one':'c','by':'r'}}",
+      "'nulls':'last'", "'after':'last[null,\\'a\\']'", "'count_distinct':'n,l.*.r'",
       "'expand':'r:c'", "'expand':['l.*.r:c','l.*.*:c','/l/0:d']", "'expand':'\\'a,:\\':c,l.*.r.*:c'"};
   /* clang-format on */
   const unsigned reads_n = 1 + fuzz_byte(in) % 3u;
@@ -74,6 +75,7 @@ static void write_read(struct fuzz_input *in, struct bytes *out) {
       "", ",'sort':'-n'", ",'sort':'r,n','collation':'caseless'", ",'after':'7'", ",'fields':'n'",
       ",'sort':'n','after':'[1,\\'a\\']'", ",'expand':'r:c,l.*.r:c'", ",'group':'r'", ",'group':'l.*.r'",
       ",'sum':'n'", ",'group':'r','avg':'n'", ",'min':'n','max':'n'", ",'count':false",
+      ",'sort':'r','nulls':'last'", ",'count_distinct':'l.*.r'", ",'group':'r','count_distinct':'n'",
       ",'group':'r','having':{'count':{'gt':1}}", ",'group':'r','sum':'n','having':{'sum.n':{'gt':2}}",
       ",'group':'r','max':'n','having':{'max.n':{'lte':2.5}}", ",'avg':'n','having':{'avg.n':{'gt':1}}"};
   static const char *const pages[] = {"", "", ",'limit':0", ",'limit':1", ",'limit':2,'offset':1"};

@@ -40,7 +40,8 @@ static void write_filter(struct fuzz_input *in, unsigned depth, struct bytes *ou
 
 static void write_joins(struct fuzz_input *in, unsigned depth, struct bytes *out) {
   static const char *const kinds[] = {"count", "one", "first", "many"}, *const totals[] = {"sum", "avg",
-                                                                                           "min", "max"};
+                                                                                           "min", "max",
+                                                                                           "count_distinct"};
   static const char *const totalled[] = {",'of':'n'",
                                          ",'of':'l'",
                                          ",'of':'l.r'",
@@ -48,7 +49,7 @@ static void write_joins(struct fuzz_input *in, unsigned depth, struct bytes *out
                                          ",'of':{'if':[{'r':{'prefix':'1'}},'n',null]}",
                                          ",'of':{'if':[{'l.r':{'lt':9}},1,'n']}"};
   static const char *const options[] = {"", ",'fields':['id','j','k.n']", ",'sort':'-n'",
-                                        ",'sort':'n,id','limit':2"};
+                                        ",'sort':'n,id','nulls':'last','limit':2"};
   const unsigned n = depth < DEPTH_MAX ? fuzz_byte(in) % 3U : 0;
   append_json(out, ",'join':{");
   for (unsigned i = 0; i < n; i++) {
@@ -92,8 +93,10 @@ static void write_body(struct fuzz_input *in, struct bytes *out) {
                                       ",'limit':3,'offset':1,'count':false",
                                       ",'limit':4,'sort':'-n','count':false",
                                       ",'limit':2,'sort':'j.n'",
+                                      ",'limit':2,'sort':'j.n','nulls':'last'",
                                       ",'limit':4,'sort':'-x,k'"};
   static const char *const groups[] = {",'group':'n'", ",'group':'j.n','sum':'x'",
+                                       ",'group':'n','count_distinct':'j.n,x'",
                                        ",'max':'k','having':{'count':{'gt':1}}"};
   append_json(out, "{'reads':[{'path':'c','filter':");
   write_filter(in, 0, out);

@@ -362,8 +362,8 @@ static void draw_groups(struct table *t, const unsigned *columns, unsigned n, st
     enum column of = by_n < n ? columns[by_n] : happens(s, 50) ? columns[0] : below(t, COLUMNS);
     if (of >= TAGS && of < ID && (has_lines || by_n > 0)) of = PRICE;
     if (by_n == 0 && happens(s, 20)) of = ID;
-    const char *total =
-        is_numeric(of) ? ONE_OF(s, "sum", "sum", "avg", "min", "max") : ONE_OF(s, "min", "max");
+    const char *total = is_numeric(of) ? ONE_OF(s, "sum", "sum", "avg", "min", "max", "count_distinct")
+                                       : ONE_OF(s, "min", "max", "count_distinct");
     bytes_printf(out, ",\"%s\":\"%s\"", total, paths[of]);
     if (strcmp(total, "max") != 0 && happens(s, 25)) bytes_printf(out, ",\"max\":\"%s\"", paths[of]);
     if (happens(s, 25)) {
@@ -447,6 +447,7 @@ void table_draw_read(struct table *t, struct bytes *out) {
     if (happens(s, 70)) {
       draw_order(t, index.columns + fixed_n, rest_n - skewed_below(t, rest_n + 1), out);
       if (happens(s, index.is_caseless ? 60 : 5)) bytes_append_string(out, ",\"collation\":\"caseless\"");
+      if (happens(s, 30)) bytes_append_string(out, ",\"nulls\":\"last\"");
     }
     bytes_append_string(out, ",\"fields\":\"id,w\"");
   }

@@ -4,6 +4,7 @@
  * It leaves to the twin: filters in the form of a URL, the order by score, and the order of groups. */
 #include "tables.h"
 
+#include "base/array.h"
 #include "world_model.h"
 
 #include <ctype.h>
@@ -214,7 +215,7 @@ struct match {
 struct order {
   const char *paths[SORT_KEYS_MAX];
   size_t n;
-  bool is_caseless;
+  bool is_caseless, puts_nulls_last;
 };
 
 static const char *next_path(const char *paths) {
@@ -227,6 +228,7 @@ static void find_keys(struct match *match, const struct order *order) {
   for (size_t i = 0; i < order->n; i++) {
     const char *path = order->paths[i] + (order->paths[i][0] == '-');
     match->keys[i] = find_all(match->row, path, NO_WILDCARDS, &values) > 0 ? values.at[0] : NULL;
+    if (order->puts_nulls_last && json_is_null(match->keys[i])) match->keys[i] = NULL;
   }
 }
 
@@ -260,7 +262,8 @@ static size_t number_in(json_t *object, const char *field) {
 
 static const char *check_page(struct match *all, size_t n, json_t *read, json_t *result, json_t **last) {
   json_t *documents = json_object_get(result, "documents");
-  struct order order = {.is_caseless = text_in(read, "collation") != NULL};
+  struct order order = {.is_caseless = text_in(read, "collation") != NULL,
+                        .puts_nulls_last = text_in(read, "nulls") != NULL};
   for (const char *path = text_in(read, "sort"); path != NULL; path = next_path(path))
     order.paths[order.n++] = path;
   const bool is_ranked = order.n == 0 && text_in(read, "match") != NULL;
@@ -322,9 +325,25 @@ static bool is_in_group(json_t *row, const char *path, json_t *edges, json_t *gr
   return (shown != NULL ? has_shown : !has_any) && is_in_group(row, next_path(path), NULL, group);
 }
 
+static size_t count_different_values(const char *path, const struct match *all, size_t n) {
+  ARRAY_OF(json_t *) seen = {0};
+  struct values values;
+  for (size_t i = 0; i < n; i++) {
+    for (size_t k = find_all(all[i].row, path, ELEMENTS, &values); k > 0; k--) {
+      size_t at = 0;
+      while (at < seen.n && compare(seen.at[at], values.at[k - 1], false) != 0) at++;
+      if (at == seen.n && !json_is_null(values.at[k - 1])) *ARRAY_PUSH(seen) = values.at[k - 1];
+    }
+  }
+  free(seen.at);
+  return seen.n;
+}
+
 static bool has_right_total(json_t *group, const char *total, const char *path, const struct match *all,
                             size_t n) {
   json_t *shown = json_object_get(json_object_get(group, total), path), *extreme = NULL;
+  if (is(total, "count_distinct"))
+    return json_is_number(shown) && (size_t)json_number_value(shown) == count_different_values(path, all, n);
   double sum = 0, numbers = 0;
   struct values values;
   for (size_t i = 0; i < n; i++) {
@@ -352,7 +371,7 @@ static bool has_unfit_value(const struct match *all, size_t n, const char *path)
 
 /* Checks up to four groups, spread over the page. */
 static const char *check_groups(struct match *all, size_t n, json_t *read, json_t *groups) {
-  static const char *const totals[] = {"sum", "avg", "min", "max"};
+  static const char *const totals[] = {"sum", "avg", "min", "max", "count_distinct"};
   const char *paths = text_in(read, "group");
   json_t *edges = json_object_get(read, "buckets");
   if (has_unfit_value(all, n, text_in(read, "sum")) || has_unfit_value(all, n, text_in(read, "avg")))

@@ -21,7 +21,7 @@ START = [
 # The pages under docs/, and the least number of commands that must be found in each.
 PAGES = {
     "api.md": 23,
-    "queries.md": 19,
+    "queries.md": 20,
     "relations.md": 5,
     "reports.md": 12,
     "sql.md": 7,

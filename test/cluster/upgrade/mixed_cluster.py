@@ -214,6 +214,17 @@ def test_a_follower_passes_on_all_that_the_last_release_has(make_cluster, monkey
     wait_same(cluster.nodes)
 
 
+def test_an_old_leader_refuses_a_forwarded_write_with_nulls_last(make_cluster):
+    """Goal: it does not delete in the order without that option."""
+    _, follower = start_mixed(make_cluster(3, FORWARD), OLD_BINARY, BINARY)
+    db = Database(follower)
+    db.load("tasks", [{"id": "a", "due": None}, {"id": "b", "due": 1}])
+    for limit in (1, 2):
+        answer = db.delete(f"tasks?id:exists=true&sort=due&nulls=last&limit={limit}")
+        assert answer.status == 400 and "nulls" in answer.json()["detail"]
+    assert db.count("tasks") == 2
+
+
 @EITHER
 def test_each_release_restores_the_backup_of_the_other(make_cluster, leading, other):
     cluster = make_cluster(3, FORWARD)

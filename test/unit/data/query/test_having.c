@@ -105,7 +105,7 @@ TEST(having_comes_before_the_page_and_the_count) {
 
 TEST(a_filter_that_cannot_be_meant_is_refused) {
   static const char *const rows[][2] = {
-      {"having={'count':1}", "needs group, sum"},
+      {"having={'count':1}", "needs group, or a total"},
       {"group=team&having=count>1", "must be JSON"},
       {"group=team&having=", "must be JSON"},
       {"group=team&having=[]", "JSON object"},

@@ -29,7 +29,8 @@ enum {
   WITH_DOUBTS = 1 << 6,     /* and some documents were read too */
   FEW_ARRAYS_READ = 1 << 7, /* less than half of all documents were read, although most have arrays */
   BY_INDEX = WITH_LIMIT | WITHOUT_LIMIT | PARTLY_READ,
-  ONLY_WITH_LIMIT = WITH_LIMIT | PARTLY_READ | FILTERED,
+  ALL_READ = WITH_LIMIT | FILTERED,
+  ONLY_WITH_LIMIT = ALL_READ | PARTLY_READ,
   AT_ENDS = BY_INDEX | FILTERED,
   WITH_SPELLINGS = AT_ENDS | INTERSECTED | WITH_DOUBTS,
   IN_KEYS = WITH_SPELLINGS | UNREAD,
@@ -79,10 +80,12 @@ static const struct {
     {"'group':'a:1','max':'u'", ONLY_WITH_LIMIT},
     {"'count_distinct':'k'", IN_KEYS},
     {"'count_distinct':'a'", IN_KEYS},
+    {"'count_distinct':'b'", IN_KEYS},
     {"'group':'a','count_distinct':'b'", IN_KEYS},
+    {"'group':'k','count_distinct':'a'", IN_KEYS},
     {"'group':'a:1','count_distinct':'a,b'", IN_KEYS},
     {"'group':'k','count_distinct':'n','max':'n'", WITH_SPELLINGS},
-    {"'group':'a:1','count_distinct':'t'", ONLY_WITH_LIMIT},
+    {"'group':'a:1','count_distinct':'t'", ALL_READ},
     {"'min':'id','max':'id'", BY_INDEX},
     {"'max':'a.*'", 0},
 };
@@ -362,7 +365,8 @@ static void compare_read(struct world *w, size_t kind, bool has_limit) {
   c->budget = 0;
   c->between = NULL;
   /* By the estimates, so few groups are not worth a walk that reads every document. */
-  if (kinds[kind].ways == ONLY_WITH_LIMIT) api_disable_plans(c->api, NO_ADVICE | NO_ESTIMATES);
+  if (kinds[kind].ways == ONLY_WITH_LIMIT || kinds[kind].ways == ALL_READ)
+    api_disable_plans(c->api, NO_ADVICE | NO_ESTIMATES);
   const char *plan = read_groups(c, "items", bytes_text(&fields), ",'explain':true");
   if (strstr(plan, "\"method\":\"groups\"") != NULL) {
     const unsigned long examined = number_after(plan, "\"examined\":");

@@ -192,6 +192,7 @@ static void append_groups(const struct model *m, struct bytes *out) {
   const char *summed = below(2) == 0 || m == &models[1] ? PICK_OF(m->sums) : PICK_OF(m->numbers);
   bytes_printf(out, "&sum=%s&avg=%s", summed, summed);
   if (below(2) == 0) bytes_printf(out, "&max=%s", pick_path(m));
+  if (below(3) == 0) bytes_printf(out, "&count_distinct=%s", pick_path(m));
   if (below(6) == 0) return;
   bytes_printf(out, "&group=%s", pick_path(m));
   const size_t choice = below(6);
@@ -228,6 +229,7 @@ static const char *draw_request(const struct model *m, struct bytes *out) {
     const char *path = pick_path(m);
     bytes_printf(out, "%s%s%s", i == 0 ? "&sort=" : ",", below(2) == 0 ? "-" : "", path);
     if (i + 1 == n && below(3) == 0) bytes_append_string(out, "&collation=caseless");
+    if (i + 1 == n && below(3) == 0) bytes_append_string(out, "&nulls=last");
   }
   if (below(2) == 0) bytes_append_string(out, "&count=false");
   if (kind > 4) return NULL;
@@ -403,7 +405,8 @@ static void append_value(const struct client *c, const char *name, struct bytes 
 }
 
 TEST(the_total_of_a_join_is_that_of_a_group) {
-  static const char *const kinds[] = {"sum", "avg", "min", "max"}, *const references[] = {"up", "ups.*"};
+  static const char *const kinds[] = {"sum", "avg", "min", "max", "count_distinct"}, *const references[] = {
+                                                                                         "up", "ups.*"};
   static const char *const paths[] = {"n", "s", "tags", "tags.*", "tags.1", "lines.n", "lines.*.n"};
   struct client c;
   random_numbers.state = 1;

@@ -21,6 +21,8 @@ static const char *const reports[][2] = {
      "state','of':'total'}}}}"},
     {"orders?sort=x&compute={'x':{'minus':[0,'total']}}"},
     {"customers?sort=-j&" ORDERS("sum", ",'of':'total'")},
+    {"customers?sort=-j&" ORDERS("count_distinct", ",'of':'total'")},
+    {"orders?group=customer.region&count_distinct=id,customerId&" CUSTOMER "}}"},
     {"customers?group=j.state&" ORDERS("first", ",'sort':'-total'")},
     {"customers?j:gt=5&" ORDERS("max", ",'of':'total','filter':{'state':1}")},
     {"customers?" ORDERS("avg", ",'of':'total'"), "Accept: application/x-ndjson\r\n"},

@@ -28,6 +28,8 @@ static const char *const reads[] = {
     "'path':'items','filter':{'n':{'gt':0}},'group':'g','min':'n','sort':'min.n','limit':2",
     "'path':'items','group':'g','sum':'n','having':{'sum.n':{'gt':3}}",
     "'path':'items','group':'g','min':'n','having':{'min.n':{'gt':0},'count':{'gt':1}}",
+    "'path':'items','group':'g','count_distinct':'n,v','sort':'-count_distinct.n','nulls':'last'",
+    "'path':'items','sort':'n','nulls':'last','limit':3",
     "'path':'items','avg':'zero'",
     "'path':'items','group':'g','avg':'n','max':'to'",
 };
