@@ -9,8 +9,8 @@
 
 enum {
   OPERATORS = EXPRESSION_NULL,
-  OUTERMOST_MAX = JSON_PATHS_MAX,
-  EXPRESSIONS_MAX = OUTERMOST_MAX + EXPRESSION_OPERANDS_MAX,
+  OUTERMOST_EXPRESSIONS_MAX = 64,
+  EXPRESSIONS_MAX = OUTERMOST_EXPRESSIONS_MAX + EXPRESSION_OPERANDS_MAX,
   SHOWN_BYTES_MAX = 64,
 };
 
@@ -207,8 +207,9 @@ static struct expression *read_expression(struct expressions *all, struct slice 
 
 const struct expression *expression_read(struct expressions *all, struct slice json,
                                          struct path_reader *reader, struct bytes *fault) {
-  if (++all->outermost_n <= OUTERMOST_MAX) return read_expression(all, json, reader, fault);
-  bytes_printf(fault, "A read or a patch can have %d expressions. Compute fewer fields.", OUTERMOST_MAX);
+  if (++all->outermost_n <= OUTERMOST_EXPRESSIONS_MAX) return read_expression(all, json, reader, fault);
+  bytes_printf(fault, "A read or a patch can have %d expressions. Compute fewer fields.",
+               OUTERMOST_EXPRESSIONS_MAX);
   return NULL;
 }
 
