@@ -130,8 +130,7 @@ for (const [by, colorScheme] of Object.entries({ mouse: 'light', keyboard: 'dark
     await choose(/^read/);
     await hands.enter(top().getByRole('textbox'), 'tickets, mail*');
     await press('Save');
-    await hands.check(top().getByLabel('Allow collections that do not exist yet'));
-    await press('Save');
+    await top().and(page.locator('body')).waitFor(); // the dialog states the rights too
     await see('may read in tickets, mail*');
     assert.equal((await request(first, 'GET', '/v1/collections/users')).status, 403);
     assert.ok((await grantOf('shop')).expires_in > 0);
