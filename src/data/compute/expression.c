@@ -269,6 +269,8 @@ enum expression_result expression_evaluate(const struct expression *e, struct op
   if (e->kind == EXPRESSION_IF) {
     const enum evaluation evaluation = if_filter_test(e->filter, values, budget);
     if (evaluation == EVALUATION_MORE) return RESULT_IS_PENDING;
+    values->ambiguity = evaluation == EVALUATION_HOLDS ? if_filter_ambiguity(e->filter) : NULL;
+    if (values->ambiguity != NULL) return RESULT_IS_AMBIGUOUS;
     return expression_evaluate(evaluation == EVALUATION_HOLDS ? e->operands : next, values, result, budget);
   }
 

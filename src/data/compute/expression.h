@@ -53,7 +53,7 @@ struct path_reader {
   /* Does the same for a condition of an `if` that is no choice: for its field up to the first *, and for the
    * second field of OPERATOR_FIELDS. It may point the condition to the ends of those paths. */
   bool (*read_condition)(struct path_reader *, struct condition *, size_t fields[2], struct bytes *fault);
-  /* May be NULL. Checks the finished filter of an `if`. */
+  /* May be NULL. Checks the finished filter of an `if`, and may mark its ambiguities (filter/ambiguity.h). */
   bool (*check_filter)(struct path_reader *, struct query *, struct bytes *fault);
   size_t bytes, units; /* the memory of such filters, and the work of reading them, are added here */
 };
@@ -78,6 +78,7 @@ struct operand_values {
 
   size_t field; /* the cause of RESULT_IS_UNFIT or RESULT_IS_NULL; EXPRESSION_FIELDS_MAX for a written null */
   enum unfit_kind unfit_kind;
+  const struct found_ambiguity *ambiguity;      /* the cause of RESULT_IS_AMBIGUOUS; not owned */
   struct number numbers[EXPRESSION_FIELDS_MAX]; /* owned */
 };
 /* Makes them ready for the values of another document. */
@@ -97,7 +98,8 @@ enum expression_result {
   RESULT_IS_NULL,
   RESULT_IS_TOO_LARGE,
   RESULT_IS_UNFIT,
-  RESULT_IS_PENDING, /* the budget ran out in a filter; repeat the call with the same `progress` */
+  RESULT_IS_AMBIGUOUS, /* a marked filter holds only by accident */
+  RESULT_IS_PENDING,   /* the budget ran out in a filter; repeat the call with the same `progress` */
 };
 /* Sets *result, which the caller closes, only for RESULT_IS_NUMBER. An expression can be pending for only one
  * document at a time. */

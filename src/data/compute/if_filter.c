@@ -80,6 +80,7 @@ struct if_filter *if_filter_read(struct slice json, struct if_filter_counts *cou
   bool is_valid = read_query(f, json, counts, reader, fault);
   if (is_valid) query_finish(&f->query, seed);
   is_valid = is_valid && (reader->check_filter == NULL || reader->check_filter(reader, &f->query, fault));
+  f->evaluator.checks_ambiguities = f->query.ambiguities != 0;
   reader->bytes += sizeof *f + f->query.filter_bytes;
   reader->units += f->query.filter_units;
   if (is_valid) return f;
@@ -127,6 +128,10 @@ enum evaluation if_filter_test(struct if_filter *f, struct operand_values *v, si
   if (evaluation != EVALUATION_MORE) progress->decided |= own;
   if (evaluation == EVALUATION_HOLDS) progress->held |= own;
   return evaluation;
+}
+
+const struct found_ambiguity *if_filter_ambiguity(const struct if_filter *f) {
+  return f->evaluator.ambiguity.condition != NULL ? &f->evaluator.ambiguity : NULL;
 }
 
 struct filtered_rows if_filter_test_rows(struct if_filter *f, struct json_columns fields, uint64_t rows,

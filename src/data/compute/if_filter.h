@@ -18,6 +18,8 @@ void if_filter_free(struct if_filter *); /* accepts NULL */
 
 /* Tests the current document, and notes the result in its `progress`. Even a budget of 0 makes progress. */
 enum evaluation if_filter_test(struct if_filter *, struct operand_values *, size_t *budget);
+/* After EVALUATION_HOLDS: returns the accident by which a marked filter holds, or NULL. */
+const struct found_ambiguity *if_filter_ambiguity(const struct if_filter *);
 /* Tests rows as columns_filter() does. The columns are by the numbers of the fields. */
 struct filtered_rows if_filter_test_rows(struct if_filter *, struct json_columns, uint64_t rows,
                                          size_t *budget);

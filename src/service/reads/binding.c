@@ -96,23 +96,6 @@ static void convert_id(struct binding *b, struct condition *c, const uint8_t *se
   add_part(&b->converted, b->at);
 }
 
-/* The schema has checked the condition's field and values, unless it allows anything there. But it does not
- * know whether a text is a number or a time. */
-static unsigned ambiguities_left_by(const struct field_type *values) {
-  if ((values->kinds | KIND_TIME | KIND_DATE) == KIND_ANY) return AMBIGUITIES_ALL;
-  return (values->kinds & KIND_TEXT) != 0 ? AMBIGUITIES_OF_RANGES | AMBIGUITY_EMPTY : AMBIGUITY_EMPTY;
-}
-
-static unsigned ambiguities_left(const struct leaf *leaf) {
-  const unsigned left = ambiguities_left_by(leaf->values);
-  if (leaf->other_values == NULL) return left;
-  const unsigned of_other = ambiguities_left_by(leaf->other_values);
-  const unsigned of_sides =
-      (left & ~(unsigned)AMBIGUITY_OTHER_MISSING) | (of_other & ~(unsigned)AMBIGUITY_MISSING);
-  /* A schema may allow several types in each of two fields, or an array beside an object. */
-  return of_sides | AMBIGUITY_TYPE | AMBIGUITY_IN_ARRAY;
-}
-
 static void convert_leaf(struct binding *b, const struct leaf *leaf, const uint8_t *seed, size_t *budget) {
   const struct schema *schema = schema_for_filters(b->strict.held.schema);
   if (leaf_compares_times(schema, leaf))
@@ -352,7 +335,7 @@ static enum schema_result check_parts(struct list_parameters *listing, const str
     if (b->at >= b->leaves.n) continue;
     const struct leaf *leaf = &b->leaves.at[b->at];
     convert_leaf(b, leaf, x->api->secret, budget);
-    if (fits) condition_keep_ambiguities(leaf->condition, ambiguities_left(leaf));
+    if (fits) condition_keep_ambiguities(leaf->condition, leaf_ambiguities_left(leaf));
   }
   return SCHEMA_MORE;
 }

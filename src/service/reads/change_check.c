@@ -17,7 +17,6 @@ struct watched_field {
   const struct condition *condition; /* NULL for the patch */
   enum ambiguity kind;
   struct stored_names names; /* it owns the steps of its path, but not their names */
-  bool must_exist;           /* in some document, even if no match has a similar name */
 };
 
 /* The search for any document that meets one condition. */
@@ -52,7 +51,7 @@ static void watch_field(struct change_check *k, const struct condition *c, enum 
   const struct json_path field = kind == AMBIGUITY_OTHER_MISSING ? c->other.field : c->field;
   const struct json_path path = {memory_alloc((steps_n + field.n) * sizeof *steps), steps_n + field.n};
   for (size_t i = 0; i < path.n; i++) path.steps[i] = i < steps_n ? steps[i] : field.steps[i - steps_n];
-  *ARRAY_PUSH(k->fields) = (struct watched_field){c, kind, {.path = path}, false};
+  *ARRAY_PUSH(k->fields) = (struct watched_field){c, kind, {.path = path}};
 }
 
 static void watch_fields(struct change_check *k, const struct filter *filter, struct json_step *steps,
@@ -77,16 +76,15 @@ void change_check_add_patch(struct change_check *k, const struct exchange *x, st
   x->call->units += read_paths_of_patch(&k->patch_paths, patch, x->api->secret);
 
   for (size_t i = 0; i < k->patch_paths.all.n; i++) {
-    const struct read_path *read = &k->patch_paths.all.at[i];
+    const struct json_path *read = &k->patch_paths.all.at[i];
     /* This work cannot pause. Beyond the limit, a field counts as not written, which can only refuse more. */
     if (i * patch.n < SEARCHED_BYTES_MAX) {
       x->call->units += patch.n / BYTES_PER_UNIT;
-      if (patch_writes_path(patch, read->path)) continue;
+      if (patch_writes_path(patch, *read)) continue;
     }
-    const size_t bytes = read->path.n * sizeof *read->path.steps;
-    const struct json_path path = {memcpy(memory_alloc(bytes), read->path.steps, bytes), read->path.n};
-    *ARRAY_PUSH(k->fields) =
-        (struct watched_field){NULL, AMBIGUITY_MISSPELT, {.path = path}, read->is_negated};
+    const size_t bytes = read->n * sizeof *read->steps;
+    const struct json_path path = {memcpy(memory_alloc(bytes), read->steps, bytes), read->n};
+    *ARRAY_PUSH(k->fields) = (struct watched_field){NULL, AMBIGUITY_MISSPELT, {.path = path}};
   }
 }
 
@@ -258,7 +256,7 @@ static enum check_verdict compare_names(struct change_check *k, const struct sto
   struct stored_names *names = &k->fields.at[k->field].names;
   if (stored_names_search(names, store_record_body(match), budget))
     drop_field(k);
-  else if (names->similar[0] != '\0' || k->fields.at[k->field].must_exist)
+  else if (names->similar[0] != '\0')
     k->stage = STAGE_SEARCHING;
   else
     k->field++;

@@ -15,7 +15,7 @@
  *     of its day. That is refused if a document has the bound itself, which may be the last value of a page.
  *
  * The fields that the patch's expressions read are checked like absences, since ifNull and `if` would hide a
- * wrong name. One that an `if` negates must be in some document, whatever the other names are.
+ * wrong name.
  */
 #ifndef CORACLE_READS_CHANGE_CHECK_H
 #define CORACLE_READS_CHANGE_CHECK_H

@@ -4,6 +4,7 @@
 
 #include "base/list.h"
 #include "base/memory.h"
+#include "filter/ambiguity.h"
 #include "filter/overreach.h"
 #include "tables/conditions.h"
 
@@ -64,10 +65,16 @@ static bool check_filter(struct path_reader *reader, struct query *query, struct
   if (query_overreaches(query, fault)) return false;
   fault->n = fault_n;
 
+  /* One document cannot show the ambiguities of a collection. reads/change_check.h looks for misspelt names.
+   */
+  reader->units += query_mark_ambiguities(query, (struct slice){0});
+  query_drop_ambiguities(query, NULL, AMBIGUITIES_OF_COLLECTIONS);
+
   size_t left = SIZE_MAX;
   const struct path_check *p = &s->outer->check;
   s->has_schema_error = p->schema != NULL && !filter_bind_once(p, query->filter, s->outer->seed, &left);
   reader->units += SIZE_MAX - left;
+  query_gather_ambiguities(query);
   return !s->has_schema_error;
 }
 
@@ -106,21 +113,25 @@ static void explain_failure(const struct computation *c, enum expression_result 
   const struct json_path *paths = c->state->paths.paths;
   struct bytes message = {0};
   bytes_append_string(&message, "The operation compute");
-  if (result == RESULT_IS_UNFIT)
+  if (result == RESULT_IS_AMBIGUOUS) {
+    bytes_append_string(&message, " has an if that may hold by mistake: ");
+    ambiguity_explain(values->ambiguity, &message);
+  } else if (result == RESULT_IS_UNFIT) {
     unfit_explain(
         &(struct unfit_value){.kind = values->unfit_kind, .id = c->id, .field = paths[values->field]},
         &message);
-  else if (result == RESULT_IS_TOO_LARGE)
+  } else if (result == RESULT_IS_TOO_LARGE) {
     bytes_printf(&message, " has met a number with more than %d digits before the decimal point.",
                  DECIMAL_DIGITS_MAX);
-  else if (values->field == EXPRESSION_FIELDS_MAX)
+  } else if (values->field == EXPRESSION_FIELDS_MAX) {
     bytes_append_string(&message, " stores only numbers, but its if gives null. To keep the stored value, "
                                   "give that branch the field's own name.");
-  else
+  } else {
     bytes_printf(&message,
                  " has no result, since \"%s\" is null or missing. Correct that name, give it a default with "
                  "ifNull, or leave such documents out with a filter.",
                  PATH_TEXT(paths[values->field]));
+  }
   error_set(c->check.error, PROBLEM_PATCH_NOT_APPLICABLE, "%s", bytes_text(&message));
   bytes_close(&message);
 }
@@ -173,7 +184,7 @@ void computation_close(struct computation *c) {
 static bool list_operand(struct path_reader *reader, struct json_path path, size_t *field,
                          struct bytes *fault) {
   (void)fault;
-  *ARRAY_PUSH(CONTAINER_OF(reader, struct read_paths, reader)->all) = (struct read_path){path, false};
+  *ARRAY_PUSH(CONTAINER_OF(reader, struct read_paths, reader)->all) = path;
   *field = 0; /* nothing is evaluated */
   return true;
 }
@@ -182,9 +193,8 @@ static bool list_condition(struct path_reader *reader, struct condition *c, size
                            struct bytes *fault) {
   (void)fault;
   struct read_paths *paths = CONTAINER_OF(reader, struct read_paths, reader);
-  const bool is_negated = c->is_negated && c->op != OPERATOR_EXISTS && c->op != OPERATOR_NOT_NULL;
-  *ARRAY_PUSH(paths->all) = (struct read_path){c->field, is_negated};
-  if (c->op == OPERATOR_FIELDS) *ARRAY_PUSH(paths->all) = (struct read_path){c->other.field, is_negated};
+  *ARRAY_PUSH(paths->all) = c->field;
+  if (c->op == OPERATOR_FIELDS) *ARRAY_PUSH(paths->all) = c->other.field;
   fields[0] = fields[1] = 0;
   return true;
 }

@@ -2,7 +2,8 @@
  * (compute/expression.h). The paths lead into the document as the earlier operations have left it.
  *
  * A strict schema checks an expression as it does in a query, and converts the times of its filters. The
- * filter of an `if` must not select more than can be meant (filter/overreach.h), as in any write. */
+ * filter of an `if` must not select more than can be meant (filter/overreach.h), nor hold by accident
+ * (filter/ambiguity.h), as in any write. */
 #ifndef CORACLE_TABLES_COMPUTATION_H
 #define CORACLE_TABLES_COMPUTATION_H
 
@@ -28,14 +29,9 @@ void computation_close(struct computation *);
 
 /* ---- The paths that a patch reads ---- */
 
-struct read_path {
-  struct json_path path;
-  bool is_negated; /* a filter negates a value there, and so holds for each document that lacks the field */
-};
-
 /* An all-zero struct is empty. */
 struct read_paths {
-  ARRAY_OF(struct read_path) all;
+  ARRAY_OF(struct json_path) all;
   struct path_reader reader;
   struct expressions *expressions; /* owns the steps; owned, or NULL */
 };

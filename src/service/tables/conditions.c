@@ -1,5 +1,6 @@
 #include "tables/conditions.h"
 
+#include "filter/ambiguity.h"
 #include "schema/completion.h"
 #include "tables/id_bounds.h"
 
@@ -487,6 +488,23 @@ size_t operand_convert_time(const struct operand *o, size_t time_bytes, char tim
   return o->is_text && !time_is_stored_as(text, time_bytes) ? time_convert_to(text, time_bytes, time) : 0;
 }
 
+/* The schema has checked the condition's field and values, unless it allows anything there. But it does not
+ * know whether a text is a number or a time. */
+static unsigned ambiguities_left_by(const struct field_type *values) {
+  if ((values->kinds | KIND_TIME | KIND_DATE) == KIND_ANY) return AMBIGUITIES_ALL;
+  return (values->kinds & KIND_TEXT) != 0 ? AMBIGUITIES_OF_RANGES | AMBIGUITY_EMPTY : AMBIGUITY_EMPTY;
+}
+
+unsigned leaf_ambiguities_left(const struct leaf *leaf) {
+  const unsigned left = ambiguities_left_by(leaf->values);
+  if (leaf->other_values == NULL) return left;
+  const unsigned of_other = ambiguities_left_by(leaf->other_values);
+  const unsigned of_sides =
+      (left & ~(unsigned)AMBIGUITY_OTHER_MISSING) | (of_other & ~(unsigned)AMBIGUITY_MISSING);
+  /* A schema may allow several types in each of two fields, or an array beside an object. */
+  return of_sides | AMBIGUITY_TYPE | AMBIGUITY_IN_ARRAY;
+}
+
 /* A table cuts a time as it does in a document. */
 static void convert_times(struct condition *c, size_t time_bytes, bool is_table) {
   for (size_t i = 0; i < c->operands_n; i++) {
@@ -516,6 +534,7 @@ bool filter_bind_once(const struct path_check *outer, struct filter *filter, con
              schema_has_integer_ids(outer->schema, budget))
       id_bound_convert(c);
     condition_refresh(c, seed);
+    condition_keep_ambiguities(c, leaf_ambiguities_left(leaf));
   }
   free(leaves.at);
   return fits;

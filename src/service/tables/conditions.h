@@ -39,6 +39,8 @@ void leaves_add_filter(struct leaves *, const struct schema *, const struct filt
 /* Checks leaves[at], and takes the work off the budget. `seed` is as for json_check(). */
 bool leaf_fits(const struct path_check *, const struct leaf *leaves, size_t n, size_t at, const uint8_t *seed,
                size_t *budget);
+/* Returns the ambiguities (filter/ambiguity.h) that the schema does not rule out for a leaf that fits. */
+unsigned leaf_ambiguities_left(const struct leaf *);
 /* Returns true if the condition's strings are compared with times, and not searched in their text. */
 bool leaf_compares_times(const struct schema *, const struct leaf *);
 /* Returns the stored length of those times. */
@@ -46,8 +48,9 @@ size_t leaf_time_bytes(const struct schema *, const struct leaf *);
 /* Returns the length of the converted time, which may have more digits than are stored, or 0 if it stays. */
 size_t operand_convert_time(const struct operand *, size_t time_bytes, char time[CONVERTED_TIME_BYTES_MAX]);
 
-/* Checks a finished filter, and converts its times and ids for good. It does not pause. A filter that
- * outlives a change of its schema needs reads/binding.h instead. */
+/* Checks a finished filter, converts its times and ids for good, and takes off the marks that the schema
+ * rules out. It does not pause. A filter that outlives a change of its schema needs reads/binding.h instead.
+ */
 bool filter_bind_once(const struct path_check *, struct filter *, const uint8_t *seed, size_t *budget);
 
 #endif

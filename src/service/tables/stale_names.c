@@ -119,8 +119,7 @@ static bool check_expressions(const struct name_check *c, struct slice patch) {
   struct read_paths paths = {0};
   c->x->call->units += read_paths_of_patch(&paths, patch, c->x->api->secret);
   bool passes = true;
-  for (size_t i = 0; i < paths.all.n && passes; i++)
-    passes = check_name(c, paths.all.at[i].path.steps[0].name);
+  for (size_t i = 0; i < paths.all.n && passes; i++) passes = check_name(c, paths.all.at[i].steps[0].name);
   read_paths_close(&paths);
   return passes;
 }

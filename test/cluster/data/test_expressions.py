@@ -143,7 +143,6 @@ def test_a_table_checks_the_result(db):
 @pytest.mark.parametrize("value", [
     {"ifNull": ["discuont", 0]},
     {"if": [{"knid": "oar"}, 1, 0]},
-    {"if": [{"category": {"ne": "oar"}}, 1, 0]},
     {"if": [{"price": {"gtField": "Discount"}}, 1, 0]},
 ])
 def test_a_bulk_update_refuses_a_wrong_name_that_would_go_unnoticed(db, products, value):
@@ -152,6 +151,23 @@ def test_a_bulk_update_refuses_a_wrong_name_that_would_go_unnoticed(db, products
         message = refusal(patch_all(db, products, *patch, **parameters))
         assert "which no document has" in message or "is unknown" in message
     assert values(db, products, "net") == [None] * 3
+
+
+@pytest.mark.parametrize("filter", [
+    {"category": {"ne": "oar"}}, {"price": {"ne": "250"}}, {"since": {"lt": "now"}},
+    {"$not": {"since": {"gte": "now"}}}, {"tags": {"ne": "wood"}},
+])
+def test_an_if_that_holds_by_mistake_changes_nothing(db, products, filter):
+    patch = [compute("/net", {"if": [filter, 1, 0]})]
+    for answer in (patch_all(db, products, *patch), db.send("PATCH", f"{products}/3", patch)):
+        assert "may hold by mistake" in answer.json()["detail"] or "strict schema" in answer.json()["detail"]
+    assert values(db, products, "net") == [None] * 3
+
+
+def test_an_if_takes_a_missing_field_where_it_says_so(db, products):
+    filter = {"$or": [{"discount": {"ne": 2}}, {"discount": {"isNull": True}}]}
+    assert patch_all(db, products, compute("/net", {"if": [filter, 1, 0]})).status == 200
+    assert values(db, products, "net") == [0, 1, 1]
 
 
 def test_a_guard_refuses_the_same_name(db):

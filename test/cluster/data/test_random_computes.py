@@ -66,6 +66,8 @@ def compare_round(node, sql, number, seen):
             seen["too long"] += 1
         elif b"To select all documents" in answers[0].body:  # the alternatives of an `if` take every value
             seen["always true"] += 1
+        elif b"may hold by mistake" in answers[0].body:  # a negation has met a missing field
+            seen["ambiguous"] += 1
         else:
             count = update_in_sql(sql, name, condition, operations)
             expected = (422, 0) if count is None else (200, count)
