@@ -170,6 +170,46 @@ def test_times(sql):
     assert "date(x)" in sql.refusal("SELECT CAST(orderedAt AS DATE) FROM orders")
 
 
+def test_times_without_a_schema_sort_by_their_moments(sql):
+    sql.store("meetings", [{"at": "2026-01-01T23:30:00-05:00"}, {"at": "2026-01-02T01:00:00Z"}])
+    assert sql("SELECT max(at), min(at) FROM meetings") == [("2026-01-01T23:30:00-05:00", "2026-01-02T01:00:00Z")]
+    assert sql("SELECT id FROM meetings ORDER BY at") == [(2,), (1,)]
+
+
+@pytest.mark.parametrize("condition, words", [
+    ("orderedAt >= current_date - 30", "cannot add"),
+    ("o.orderedAt - orderedAt > '10 days'", "cannot add"),
+    ("(SELECT max(orderedAt) - min(orderedAt) FROM orders) > 1", "cannot add"),
+    ("orderedAt < date('now') + 1", "cannot add"),
+    ("orderedAt >= '2026-6-1'", "no ISO time"),
+    ("orderedAt NOT BETWEEN '2026-05-01' AND '06/01/2026'", "no ISO time"),
+    ("date(orderedAt) IN ('2026-05-02', '1.6.2026')", "no ISO time"),
+    ("orderedAt < 'now'", "no ISO time"),
+    ("orderedAt > date('2026-06-30', '-1 week')", "does not know '-1 week'"),
+    ("orderedAt > date('2026-06-30', '-7days')", "does not know"),
+    ("strftime('%Y', orderedAt) = :y", "equals no number"),
+    ("strftime('%m', orderedAt) BETWEEN 5 AND 6", "equals no number"),
+    ("(SELECT max(price % 1) FROM products) > :y", "would cut off"),
+])
+def test_a_form_of_other_databases_is_refused(sql, condition, words):
+    assert words in sql.refusal(f"SELECT count(*) FROM orders o WHERE {condition} AND :y", "--param", "y=2026")
+
+
+def test_the_remedies_work(sql):
+    assert sql.value("SELECT count(*) FROM orders WHERE CAST(strftime('%Y', orderedAt) AS INTEGER) = 2026 "
+                     "AND orderedAt BETWEEN '2026' AND '2026-07' AND quantity % 1 = 0 AND status <> '1.2.2026' "
+                     "AND julianday(orderedAt) - julianday('2026-05-01 10:00', '-1.5 Days', '+02:00') > -1") == 24
+
+
+def test_the_old_name_of_an_id_stays_with_its_table(sql):
+    sql.store("parts", [{"kind": 1}, {"kind": 2}], kind={"type": "integer"},
+              id={"type": "integer", "x-sql-name": "PartID"})
+    sql.store("uses", [{"PartID": 1}, {"PartID": 2}, {"PartID": 2}])
+    assert sql.value("SELECT count(*) FROM uses WHERE PartID IN (SELECT PartID FROM parts WHERE kind = 1)") == 1
+    assert sql.value("SELECT sum(kind) FROM uses JOIN parts USING (PartID)") == 5
+    assert sql.objects("SELECT * FROM parts LIMIT 1") == [{"id": 1, "kind": 1}]
+
+
 def test_a_join_of_dates_with_times(sql):
     days = [f"2026-01-{day:02}" for day in range(1, 29)] * 10
     sql.store("days", [{"day": day} for day in days], day={"type": "string", "format": "date"})

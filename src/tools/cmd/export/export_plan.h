@@ -61,6 +61,7 @@ struct seen_values {
   unsigned kinds;                /* KIND_TEXT and so on, without KIND_NULL */
   size_t bytes_max;              /* of a value's JSON */
   bool has_other_string;         /* that lacks the field's string_type */
+  bool has_time;                 /* a string that begins like an ISO date */
   bool has_non_integer;          /* a number that is no integer of 64 bits */
   bool has_non_double;           /* a number that a double would change */
   bool has_rounded;              /* such a number that is no integer of 64 bits either */

@@ -125,6 +125,8 @@ void export_see_value(struct export_plan *plan, struct export_field *field, stru
   const enum json_type type = json_type(json);
   seen->kinds |= type == JSON_TRUE || type == JSON_FALSE ? KIND_BOOLEAN : 1U << type;
   if (json.n > seen->bytes_max) seen->bytes_max = json.n;
+  if (type == JSON_STRING && json.n >= strlen("\"2026-03-01\"") && !seen->has_time)
+    seen->has_time = time_is_date((struct slice){json.at + 1, DATE_BYTES});
   if (type == JSON_STRING && !seen->has_other_string)
     seen->has_other_string = !has_string_type(field->string_type, json, &plan->scratch);
   if (type == JSON_NUMBER && !seen->has_non_integer)

@@ -1,6 +1,7 @@
 #include "cmd/sql/copy.h"
 
 #include "cmd/sql/functions.h"
+#include "cmd/sql/slips.h"
 
 /* ---- Names ---- */
 
@@ -53,8 +54,10 @@ static void choose_columns(struct export_plan *plan, struct export_table *table,
     struct export_field *field = table->fields.at[i];
     const struct slice name = slice_of_bytes(&field->name);
     field->is_named = statement_has_word(statement, name);
-    /* The names from before an import do not come back. Their precedence goes to the statement's words. */
-    field->old_name.n = 0;
+    /* The names from before an import do not come back. Their precedence goes to the statement's words. Only
+     * the old name of the id stays beside it, since a subquery would else take the outer table's field. */
+    if (field != table->id || !statement_has_word(statement, slice_of_bytes(&field->old_name)))
+      field->old_name.n = 0;
     if (field != table->id && statement_has_exact_word(statement, name))
       bytes_append_slice(&field->old_name, name);
   }
@@ -92,6 +95,12 @@ static bool is_rowid(const struct export_table *table, const struct export_field
   return column == table->id && column->type == COLUMN_INTEGER;
 }
 
+/* Ids that look like times are still told apart by their bytes. */
+static bool has_times(const struct export_field *column) {
+  return column->string_type == COLUMN_TIME || column->string_type == COLUMN_DATE ||
+         (column->values.has_time && !column->holds_ids);
+}
+
 int copy_create_tables(const struct export_plan *plan, sqlite3 *connection) {
   /* A BLOB column stores each value as it is bound. */
   static const char *const types[] = {
@@ -106,8 +115,13 @@ int copy_create_tables(const struct export_plan *plan, sqlite3 *connection) {
       const struct export_field *column = table->columns.at[j];
       export_append_name(&sql, j == 0 ? " (" : ", ", &column->sql_name);
       bytes_printf(&sql, " %s%s", types[column->type], is_rowid(table, column) ? " PRIMARY KEY" : "");
-      if (column->string_type == COLUMN_TIME || column->string_type == COLUMN_DATE)
-        bytes_append_string(&sql, " COLLATE " SQL_TIME_COLLATION);
+      if (has_times(column)) bytes_append_string(&sql, " COLLATE " SQL_TIME_COLLATION);
+    }
+    if (table->id_alias.n > 0) {
+      export_append_name(&sql, ", ", &table->id_alias);
+      bytes_printf(&sql, " %s", types[table->id->type]);
+      export_append_name(&sql, " AS (", &table->id->sql_name);
+      bytes_append_string(&sql, ") STORED");
     }
     bytes_append_string(&sql, ");");
   }
@@ -138,6 +152,14 @@ static const char *find_fault(const struct export_field *column, const struct sq
            "whose "
            "numbers are exact";
   if (!column->is_named || column->holds_ids) return NULL; /* the statement can only pass it on */
+
+  const struct slice name = slice_of_bytes(&column->sql_name);
+  if (has_times(column) && statement_has_use(statement, name, SQL_ADDED))
+    return "has times, to which SQLite cannot add, and which it cannot subtract. " SQL_TIME_ARITHMETIC;
+  if (has_times(column) && statement_has_use(statement, name, SQL_BESIDE_OTHER_TIME))
+    return "has times, but is compared with a value that is no ISO time. " SQL_TIME_FORM;
+  if (seen->has_non_integer && statement_has_use(statement, name, SQL_DIVIDEND))
+    return "has fractions, which SQLite's % would cut off. Write round(FIELD * 100) % 100 for the cents";
 
   if (seen->has_non_double && !column->declared.is_integer && statement->divides &&
       !statement_has_word(statement, slice_of("CAST")))
@@ -244,6 +266,11 @@ static void append_indexes(const struct export_table *table, size_t number, stru
     export_append_name(sql, " (", &column->sql_name);
     bytes_append_string(sql, ");");
   }
+  if (table->id_alias.n == 0) return;
+  bytes_printf(sql, "CREATE INDEX \"index %zu\"", number);
+  export_append_name(sql, " ON ", &table->sql_name);
+  export_append_name(sql, " (", &table->id_alias);
+  bytes_append_string(sql, ");");
 }
 
 int copy_fill_tables(struct export_plan *plan, sqlite3 *connection) {

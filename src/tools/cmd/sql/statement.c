@@ -2,10 +2,9 @@
 
 #include "cmd/export/export_plan.h"
 #include "cmd/sql/functions.h"
+#include "cmd/sql/slips.h"
 #include "cmd/sqlite/sql_tokens.h"
 #include "store/command.h"
-
-#define ONE_OF(token, ...) sql_is_one_of(token, (const char *const[]){__VA_ARGS__, NULL})
 
 /* ---- Parameters ---- */
 
@@ -63,6 +62,19 @@ bool statement_bind(const struct sql_statement *statement, sqlite3_stmt *query) 
   return client_fail(client, "a --param is given twice, or the statement lacks its :NAME");
 }
 
+struct sql_constant statement_read_constant(const struct sql_statement *statement, bool is_parameter,
+                                            struct slice token) {
+  const char *value = is_parameter ? find_value(statement, token) : NULL;
+  const struct slice text = value != NULL ? slice_of(value) : token;
+  if (text.n >= 2 && text.at[0] == (value != NULL ? '"' : '\''))
+    return (struct sql_constant){{text.at + 1, text.n - 2}, false};
+  if (text.n == 0) return (struct sql_constant){text, false};
+  if (value != NULL)
+    return (struct sql_constant){text, json_check_syntax(text) && json_type(text) == JSON_NUMBER};
+  const bool is_number = text.at[0] >= '0' && text.at[0] <= '9';
+  return (struct sql_constant){is_number ? text : slice_of(""), is_number};
+}
+
 /* ---- Words ---- */
 
 bool statement_has_word(const struct sql_statement *statement, struct slice word) {
@@ -74,6 +86,13 @@ bool statement_has_word(const struct sql_statement *statement, struct slice word
 bool statement_has_exact_word(const struct sql_statement *statement, struct slice word) {
   for (size_t i = 0; i < statement->words.n; i++)
     if (slice_is(word, statement->words.at[i])) return true;
+  return false;
+}
+
+bool statement_has_use(const struct sql_statement *statement, struct slice name, enum sql_use_kind kind) {
+  for (size_t i = 0; i < statement->uses.n; i++)
+    if (statement->uses.at[i].kind == kind && slice_is_caseless(name, statement->uses.at[i].name))
+      return true;
   return false;
 }
 
@@ -91,10 +110,11 @@ static void add_word(struct sql_statement *statement, struct slice token) {
 /* SQLite takes a type that it does not know for NUMERIC, which makes 2026 of a date, and 1 of 1.0. */
 static bool check_cast(struct client *client, struct slice type) {
   const char *remedy = NULL;
-  if (ONE_OF(type, "numeric", "decimal")) remedy = "CAST(x AS REAL), or round(x, 2)";
-  if (ONE_OF(type, "date", "time", "datetime", "timestamp", "timestamptz", "interval"))
+  if (SQL_ONE_OF(type, "numeric", "decimal")) remedy = "CAST(x AS REAL), or round(x, 2)";
+  if (SQL_ONE_OF(type, "date", "time", "datetime", "timestamp", "timestamptz", "interval"))
     remedy = "date(x), time(x) or datetime(x, '+1 day')";
-  if (ONE_OF(type, "boolean", "bool", "uuid", "json", "jsonb", "string")) remedy = "the value without CAST";
+  if (SQL_ONE_OF(type, "boolean", "bool", "uuid", "json", "jsonb", "string"))
+    remedy = "the value without CAST";
   return remedy == NULL ||
          client_fail(client, "SQLite has no type %.*s, and would give wrong values. Write %s", (int)type.n,
                      type.at, remedy);
@@ -103,11 +123,8 @@ static bool check_cast(struct client *client, struct slice type) {
 /* Returns true for a literal or a parameter that is a time. */
 static bool is_time(const struct sql_statement *statement, struct slice previous, struct slice token) {
   if (slice_is_caseless(previous, "AS")) return false;
-  const char *value = slice_is(previous, ":") ? find_value(statement, token) : NULL;
-  struct slice text = value != NULL ? slice_of(value) : token;
-  if (text.n > 2 && text.at[0] == (value != NULL ? '"' : '\''))
-    text = (struct slice){text.at + 1, text.n - 2};
-  return sql_is_time(text) || ONE_OF(token, "CURRENT_DATE", "CURRENT_TIMESTAMP");
+  const struct slice text = statement_read_constant(statement, slice_is(previous, ":"), token).text;
+  return sql_is_time(text) || SQL_ONE_OF(token, "CURRENT_DATE", "CURRENT_TIMESTAMP");
 }
 
 /* A column's collation does not reach max(column), nor the times in a field without a schema. But one on the
@@ -118,7 +135,7 @@ static void collate_times(struct sql_statement *statement) {
   for (struct slice previous = {0}, token; (token = sql_take_token(&rest)).n > 0; previous = token) {
     bytes_append(&statement->collated, copied, (size_t)(rest - copied));
     copied = rest;
-    if (slice_is(token, "(")) *ARRAY_PUSH(gives_time) = ONE_OF(previous, "date", "datetime");
+    if (slice_is(token, "(")) *ARRAY_PUSH(gives_time) = SQL_ONE_OF(previous, "date", "datetime");
     const bool ends_call = slice_is(token, ")") && gives_time.n > 0 && gives_time.at[--gives_time.n];
     if (ends_call || is_time(statement, previous, token))
       bytes_append_string(&statement->collated, " COLLATE " SQL_TIME_COLLATION " ");
@@ -131,7 +148,7 @@ bool statement_scan(struct sql_statement *statement) {
   const char *rest = statement->text;
   struct slice before = {0}, previous = sql_take_token(&rest);
   /* The authorizer of sql.c guards the rest, but is not asked about VACUUM. */
-  if (!ONE_OF(previous, "SELECT", "WITH", "VALUES", "EXPLAIN"))
+  if (!SQL_ONE_OF(previous, "SELECT", "WITH", "VALUES", "EXPLAIN"))
     return client_fail(
         client,
         "this command only reads, so the statement must begin with SELECT or WITH, and not with '%.*s'",
@@ -141,24 +158,26 @@ bool statement_scan(struct sql_statement *statement) {
   for (struct slice token; (token = sql_take_token(&rest)).n > 0; before = previous, previous = token) {
     if (slice_is(previous, ";") && !slice_is(token, ";"))
       return client_fail(client, "a second statement follows the semicolon. Run each one by itself");
-    if (slice_is_caseless(before, "AS") && ONE_OF(token, ")", "(") && !check_cast(client, previous))
+    if (slice_is_caseless(before, "AS") && SQL_ONE_OF(token, ")", "(") && !check_cast(client, previous))
       return false;
 
     /* In some places, SQLite also takes a name in single quotes. */
     has_using |= slice_is_caseless(token, "USING");
-    if (sql_is_word(token) || (token.at[0] == '\'' && (has_using || ONE_OF(previous, "FROM", "JOIN"))))
+    if (sql_is_word(token) || (token.at[0] == '\'' && (has_using || SQL_ONE_OF(previous, "FROM", "JOIN"))))
       add_word(statement, token);
     statement->divides |= slice_is(token, "/");
     statement->quotes_boolean |=
-        ONE_OF(previous, "=", ">") && ONE_OF(token, "'true'", "'false'", "'t'", "'f'");
+        SQL_ONE_OF(previous, "=", ">") && SQL_ONE_OF(token, "'true'", "'false'", "'t'", "'f'");
   }
   collate_times(statement);
-  return true;
+  return slips_find(statement);
 }
 
 void statement_close(struct sql_statement *statement) {
   for (size_t i = 0; i < statement->words.n; i++) free(statement->words.at[i]);
   ARRAY_CLOSE(statement->words);
+  for (size_t i = 0; i < statement->uses.n; i++) free(statement->uses.at[i].name);
+  ARRAY_CLOSE(statement->uses);
   bytes_close(&statement->collections);
   bytes_close(&statement->collated);
 }

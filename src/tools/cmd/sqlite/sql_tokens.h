@@ -10,6 +10,7 @@ struct slice sql_take_token(const char **sql);
 bool sql_is_word(struct slice token);
 /* Returns true if the token is in the list, in any case. The list ends with NULL. */
 bool sql_is_one_of(struct slice token, const char *const *words);
+#define SQL_ONE_OF(token, ...) sql_is_one_of(token, (const char *const[]){__VA_ARGS__, NULL})
 /* Takes one item of a list in parentheses off the text, with the comma or the parenthesis that ends it.
  * Returns true if another item follows. */
 bool sql_skip_item(const char **sql);
