@@ -207,6 +207,7 @@ def test_the_old_name_of_an_id_stays_with_its_table(sql):
     sql.store("uses", [{"PartID": 1}, {"PartID": 2}, {"PartID": 2}])
     assert sql.value("SELECT count(*) FROM uses WHERE PartID IN (SELECT PartID FROM parts WHERE kind = 1)") == 1
     assert sql.value("SELECT sum(kind) FROM uses JOIN parts USING (PartID)") == 5
+    assert sql.value("SELECT sum(kind) FROM uses JOIN parts ON parts.id = PartID") == 5
     assert sql.objects("SELECT * FROM parts LIMIT 1") == [{"id": 1, "kind": 1}]
 
 

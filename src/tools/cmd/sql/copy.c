@@ -130,6 +130,17 @@ int copy_create_tables(const struct export_plan *plan, sqlite3 *connection) {
   return result;
 }
 
+int copy_drop_old_ids(struct export_plan *plan, sqlite3 *connection) {
+  struct bytes sql = {0};
+  for (size_t i = 0; i < plan->tables.n; i++) {
+    plan->tables.at[i]->id_alias.n = 0;
+    export_append_name(&sql, "; DROP TABLE ", &plan->tables.at[i]->sql_name);
+  }
+  const int result = sqlite.exec(connection, bytes_text(&sql), NULL, NULL, NULL);
+  bytes_close(&sql);
+  return result == SQLITE_OK ? copy_create_tables(plan, connection) : result;
+}
+
 /* ---- What the statement reads ---- */
 
 void copy_note_read(struct export_plan *plan, const char *table_name, const char *column_name) {

@@ -16,6 +16,8 @@
 bool copy_choose_tables(struct export_plan *, const struct sql_statement *);
 /* Returns SQLite's result. The tables are empty. */
 int copy_create_tables(const struct export_plan *, sqlite3 *);
+/* Creates the empty tables again, without the names that their ids had before an import. */
+int copy_drop_old_ids(struct export_plan *, sqlite3 *);
 
 /* Notes what SQLite's authorizer has reported. The column is empty if only the rows count. */
 void copy_note_read(struct export_plan *, const char *table, const char *column);

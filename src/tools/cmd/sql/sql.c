@@ -139,6 +139,18 @@ static enum outcome read_collections(struct sql_query *query) {
   return result == SQLITE_OK ? OUTCOME_DONE : fail(query, result);
 }
 
+/* A statement in which the old name of an id is ambiguous is written for the new names, as in
+ * JOIN film ON film.id = film_id. */
+static int prepare_on_tables(struct sql_query *query) {
+  static const char ambiguous[] = "ambiguous column name";
+  int result = prepare(query, query->statement.text, &query->written);
+  if (result == SQLITE_OK || strncmp(sqlite.errmsg(query->connection), ambiguous, strlen(ambiguous)) != 0)
+    return result;
+  sqlite.set_authorizer(query->connection, NULL, NULL);
+  result = copy_drop_old_ids(&query->plan, query->connection);
+  return result == SQLITE_OK ? prepare(query, query->statement.text, &query->written) : result;
+}
+
 static enum outcome answer(struct sql_query *query, enum result_format format) {
   struct sql_statement *statement = &query->statement;
   struct export_plan *plan = &query->plan;
@@ -152,7 +164,7 @@ static enum outcome answer(struct sql_query *query, enum result_format format) {
   if (result != SQLITE_OK && find_unknown_table(query) != NULL) {
     const enum outcome outcome = read_collections(query);
     if (outcome != OUTCOME_DONE) return outcome;
-    result = prepare(query, statement->text, &query->written);
+    result = prepare_on_tables(query);
   }
   if (result != SQLITE_OK) return fail(query, result);
   if (!statement_bind(statement, query->written) || !copy_check_reads(plan, statement))
