@@ -69,7 +69,7 @@ export class Call {
   }
 }
 
-/** All connections read into this, since each makes a string of it at once. @type {any} */
+/** All connections read into this, since each takes its bytes out at once. @type {any} */
 let readBuffer;
 
 export class Connection {
@@ -119,7 +119,7 @@ export class Connection {
       secureContext,
       autoSelectFamily: true,
       lookup: this.#pool.addresses.lookupWith(dns.default ?? dns),
-      onread: { buffer: readBuffer, callback: (/** @type {number} */ n) => this.#read(readBuffer.latin1Slice(0, n)) },
+      onread: { buffer: readBuffer, callback: (/** @type {number} */ length) => this.#read(length) },
     });
     this.#socket.on('error', (/** @type {Error} */ error) => this.#close(error));
     this.#socket.on('end', () => this.#readEnd());
@@ -209,11 +209,11 @@ export class Connection {
     return body !== undefined || isWrite ? `${head}Content-Length: ${length}\r\n\r\n` : `${head}\r\n`;
   }
 
-  /** @param {string} bytes */
-  #read(bytes) {
+  /** @param {number} length of the bytes in the read buffer */
+  #read(length) {
     const sentBefore = this.#sent.length;
     try {
-      this.#reader.add(bytes);
+      this.#reader.add(readBuffer, length);
       while (this.#sent.length > 0) {
         const response = this.#reader.next(this.#sent[0].request.method);
         if (!response) break;

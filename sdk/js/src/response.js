@@ -1,11 +1,12 @@
-// Reads HTTP/1.1 responses from the bytes of a connection. Bytes are Latin-1 strings here, which JavaScript searches
-// and cuts faster than buffers.
+// Reads HTTP/1.1 responses from the bytes of a connection. A head becomes a Latin-1 string, which JavaScript searches
+// faster than a buffer. A body is decoded where it lies, unless it comes in several pieces.
 
 import { environment } from './time.js';
 
 /** @import { Received } from './request.js' */
 
 const HEAD_BYTES_MAX = 256 * 1024;
+const HEAD_BYTES_USUAL = 512;
 const TRANSCODED_BYTES_MIN = 4096;
 const RESERVED_BYTES_MAX = 16 * 1024 * 1024; // on the word of a Content-Length
 const STATUS_LINE = /^HTTP\/1\.[01] [1-5]\d\d[ \r]/;
@@ -77,47 +78,36 @@ class ResponseHeaders {
 }
 
 /** The way through UTF-16 is much faster for a long text, but refuses bytes that are no UTF-8.
- *  @param {any} buffer @returns {string} */
-function decodeUtf8(buffer) {
-  if (buffer.length < TRANSCODED_BYTES_MIN) return buffer.toString();
+ *  @param {any} bytes a buffer @param {number} start @param {number} end @returns {string} */
+function decodeUtf8(bytes, start, end) {
+  if (end - start < TRANSCODED_BYTES_MIN) return bytes.utf8Slice(start, end);
+  const buffer = bytes.subarray(start, end);
   const { transcode, isUtf8, isAscii } = environment.process.getBuiltinModule?.('node:buffer') ?? {};
   if (!transcode || !isUtf8(buffer)) return buffer.toString();
   return isAscii(buffer) ? buffer.latin1Slice() : transcode(buffer, 'utf8', 'utf16le').toString('utf16le');
 }
 
-/** Collects the pieces of a body. Several go into one buffer, which no garbage collection has to copy. */
+/** Collects the pieces of a body in one buffer, which no garbage collection has to copy. */
 class ResponseBody {
-  /** The only piece so far. */
-  #first = '';
-  /** @type {any} */
-  #buffer;
+  #buffer = environment.Buffer.alloc(0);
   #length = 0;
 
-  /** @param {string} piece @param {number} bytesLeft that are announced to follow it */
+  /** @param {Uint8Array} piece @param {number} bytesLeft that are announced to follow it, or Infinity */
   add(piece, bytesLeft) {
     const start = this.#length;
     this.#length += piece.length;
-    if (start === 0) {
-      this.#first = piece;
-      return;
-    }
-
-    if (this.#length > (this.#buffer?.length ?? 0)) {
+    if (this.#length > this.#buffer.length) {
       // The room at least doubles, since a body in chunks does not tell its length.
       const room = Math.max(this.#length + Math.min(bytesLeft, RESERVED_BYTES_MAX), 2 * start);
       const larger = environment.Buffer.allocUnsafe(room);
-      if (this.#buffer) this.#buffer.copy(larger, 0, 0, start);
-      else larger.latin1Write(this.#first);
+      this.#buffer.copy(larger, 0, 0, start);
       this.#buffer = larger;
     }
-    this.#buffer.latin1Write(piece, start);
+    this.#buffer.set(piece, start);
   }
 
   text() {
-    if (this.#buffer) return decodeUtf8(this.#buffer.subarray(0, this.#length));
-    const { Buffer } = environment;
-    const isAscii = Buffer.byteLength(this.#first) === this.#length;
-    return isAscii ? this.#first : decodeUtf8(Buffer.from(this.#first, 'latin1'));
+    return decodeUtf8(this.#buffer, 0, this.#length);
   }
 }
 
@@ -126,24 +116,30 @@ export class ResponseReader {
    *  after the last chunk, or a body that ends with the connection.
    *  @type {'head' | 'body' | 'size' | 'chunk' | 'trailer' | 'rest'} */
   #state = 'head';
-  #input = '';
+  /** @type {any} */
+  #input;
   #at = 0;
+  #end = 0;
+  /** The part of a head or a line that has come so far. */
+  #begun = '';
   #bytesLeft = 0;
   #status = 0;
   /** @type {any} */
   #headers;
-  #body = new ResponseBody();
+  /** @type {ResponseBody | undefined} */
+  #body;
   /** The server takes no further request on this connection. */
   isLast = false;
 
-  /** @param {string} bytes */
-  add(bytes) {
-    this.#input = this.#input.slice(this.#at) + bytes;
+  /** The caller may reuse the buffer once next() has returned nothing. @param {Uint8Array} buffer */
+  add(buffer, length = buffer.length) {
+    this.#input = buffer;
     this.#at = 0;
+    this.#end = length;
   }
 
   get hasInput() {
-    return this.#at < this.#input.length;
+    return this.#at < this.#end;
   }
 
   /** Returns the next response if it is complete. Throws if the bytes are no HTTP.
@@ -163,10 +159,12 @@ export class ResponseReader {
         if (!line) return undefined;
         if (line === '\r\n') return this.#finish();
       } else {
-        const piece = this.#input.slice(this.#at, this.#at + this.#bytesLeft);
-        this.#at += piece.length;
-        this.#bytesLeft -= piece.length;
-        this.#body.add(piece, this.#bytesLeft);
+        const start = this.#at;
+        this.#at = Math.min(start + this.#bytesLeft, this.#end);
+        this.#bytesLeft -= this.#at - start;
+        const isWhole = this.#state === 'body' && this.#bytesLeft === 0 && !this.#body;
+        if (isWhole) return this.#finish(decodeUtf8(this.#input, start, this.#at));
+        (this.#body ??= new ResponseBody()).add(this.#input.subarray(start, this.#at), this.#bytesLeft);
         if (this.#bytesLeft > 0) return undefined;
         if (this.#state === 'body') return this.#finish();
         this.#state = 'size';
@@ -181,9 +179,21 @@ export class ResponseReader {
 
   /** @param {string} ending */
   #takeThrough(ending) {
-    const found = this.#input.indexOf(ending, this.#at);
-    if (found >= 0) return this.#input.slice(this.#at, (this.#at = found + ending.length));
-    if (this.#input.length - this.#at > HEAD_BYTES_MAX) throw new Error('The head of the response is too long.');
+    while (this.hasInput) {
+      // The pieces double, so a long head is searched only a few times.
+      const end = Math.min(this.#at + HEAD_BYTES_USUAL + this.#begun.length, this.#end);
+      const text = this.#begun + this.#input.latin1Slice(this.#at, end);
+      const found = text.indexOf(ending);
+      if (found >= 0) {
+        const whole = text.slice(0, found + ending.length);
+        this.#at += whole.length - this.#begun.length;
+        this.#begun = '';
+        return whole;
+      }
+      if (text.length > HEAD_BYTES_MAX) throw new Error('The head of the response is too long.');
+      this.#at = end;
+      this.#begun = text;
+    }
     return undefined;
   }
 
@@ -214,10 +224,9 @@ export class ResponseReader {
     this.#state = this.#bytesLeft > 0 ? 'chunk' : 'trailer';
   }
 
-  #finish() {
-    const text = this.#body.text();
+  #finish(text = this.#body?.text() ?? '') {
     this.#state = 'head';
-    this.#body = new ResponseBody();
+    this.#body = undefined;
     return { status: this.#status, headers: this.#headers, text };
   }
 }

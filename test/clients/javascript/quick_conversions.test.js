@@ -53,7 +53,7 @@ test('long responses in UTF-8, also with invalid bytes', () => {
   const valid = Buffer.from('\ufeffaü€😀'.repeat(2000));
   for (const body of [valid, Buffer.concat([valid, Buffer.of(0xff, 0xe2, 0x82)])]) {
     const reader = new ResponseReader();
-    reader.add(`HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body.toString('latin1')}`);
+    reader.add(Buffer.concat([Buffer.from(`HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n`), body]));
     assert.equal(reader.next('GET').text, body.toString());
   }
 });
@@ -72,7 +72,7 @@ test(`bodies that arrive in many pieces, seed ${SEED}`, () => {
 
     const [reader, responses] = [new ResponseReader(), []];
     for (let at = 0; at < bytes.length; ) {
-      reader.add(bytes.slice(at, (at += 1 + dice.below(9000))));
+      reader.add(Buffer.from(bytes.slice(at, (at += 1 + dice.below(9000))), 'latin1'));
       for (let next; (next = reader.next('GET')); ) responses.push(next);
     }
     assert.deepEqual([...responses, reader.end()].map((response) => response.text === text), [true, true, true]);

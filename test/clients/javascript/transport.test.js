@@ -190,7 +190,7 @@ test('responses are read alike wherever their bytes are cut', () => {
   const body = Buffer.from(text).toString('latin1');
   const bytes = [
     `HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\ncontent-LENGTH:${body.length}\r\n\r\n${body}`,
-    'HTTP/1.1 204 No Content\r\n\r\n',
+    `HTTP/1.1 204 No Content\r\nLink: ${'x'.repeat(600)}\r\n\r\n`,
     'HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n',
     'HTTP/1.1 201\r\nTransfer-Encoding: chunked\r\n\r\n',
     `7;x=y\r\n${body.slice(0, 7)}\r\n4\r\n${body.slice(7)}\r\n0\r\nA: b\r\n\r\n`,
@@ -198,8 +198,9 @@ test('responses are read alike wherever their bytes are cut', () => {
   ].join('');
   for (let size = 1; size <= bytes.length; size++) {
     const [reader, responses] = [new ResponseReader(), []];
+    const reused = Buffer.alloc(size);
     for (let at = 0; at < bytes.length; at += size) {
-      reader.add(bytes.slice(at, at + size));
+      reader.add(reused, reused.write(bytes.slice(at, at + size), 'latin1'));
       for (let next; (next = reader.next(responses.length === 2 ? 'HEAD' : 'GET')); ) responses.push(next);
     }
     const found = [...responses, reader.end()].map((response) => [response.status, response.text]);
@@ -209,7 +210,7 @@ test('responses are read alike wherever their bytes are cut', () => {
   const wrongs = ['Content-Length: -1\r\n\r\n', 'Transfer-Encoding: chunked\r\n\r\nx\r\n', 'x'.repeat(300000)];
   for (const wrong of ['SSH-2.0\r\n\r\n', ...wrongs.map((rest) => start + rest)]) {
     const reader = new ResponseReader();
-    reader.add(wrong);
+    reader.add(Buffer.from(wrong));
     assert.throws(() => reader.next('GET'), /response/);
   }
 });
