@@ -139,11 +139,15 @@ export class Cluster {
   }
 
   /** @param {Prepared} request @param {Limits} limits @param {boolean} [isRaw] @returns {Promise<api.Reply>} */
-  async #sendWithRetries(request, limits, isRaw, arrived = now()) {
+  async #sendWithRetries(request, limits, isRaw, queuedAt = Infinity) {
     const transport = this.#transport;
     const places = this.#places[request.lane];
-    if (places && !places.take(callsMaxOf(request.lane, transport))) await places.wait(limits.signal);
-    const began = now();
+    let began = now();
+    const arrived = Math.min(queuedAt, began);
+    if (places && !places.take(callsMaxOf(request.lane, transport))) {
+      await places.wait(limits.signal);
+      began = now();
+    }
     try {
       if (places?.outage) this.#failAfterOutage(places.outage, arrived, request, limits);
       for (let failures, newStamps = 0; ; ) {
@@ -155,7 +159,7 @@ export class Cluster {
         const attempt = monitor.add(transport, leavesUntil(request, limits, began));
         try {
           const response = await transport.send(node, request, limits.attemptSeconds, limits.signal, attempt);
-          monitor.noteResponse();
+          if (attempt) monitor.noteResponse();
           monitor.remove(attempt);
           if (response.status < 500) this.#nodes.noteResponse(transport, node, request, response);
           return this.#replyOf(response, node, request, isRaw);

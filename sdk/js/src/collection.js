@@ -25,7 +25,7 @@ import { READ_CALLS, allPages, countQuery, eachDocument, groupsQuery, listQuery 
 import { explainRead, readTogether } from './reads.js';
 import { declareReference, deleteReference, readReferences } from './references.js';
 import { documentOfReplay } from './replayed.js';
-import { preferring } from './request.js';
+import { withPreferences } from './request.js';
 import { declareSchema, deleteSchema, readSchema } from './schema.js';
 import { declareSearch, deleteSearch, readSearch } from './search.js';
 import { getsFittingId, reserveFittingId } from './serial.js';
@@ -208,8 +208,7 @@ export class Collection {
   /** @param {string} method @param {string} path @param {unknown} body @param {WriteOptions} options */
   #write(method, path, body, options) {
     const { timestamps, where, batchId, unlock, signal } = options;
-    const conditions = conditionHeaders(options);
-    const headers = { ...conditions, ...preferring(batchId && batchPreference(batchId), unlock) };
+    const headers = withPreferences(conditionHeaders(options), batchId && batchPreference(batchId), unlock);
     const parameters = writeParameters(options);
     const search = queryWithWhere(where, timestamps ? { ...parameters, timestamps } : parameters);
     return this.#db.request(method, path + search, { body, headers, signal });

@@ -8,7 +8,7 @@ import { MINIMAL } from './cluster.js';
 import { query } from './encode.js';
 import { Unavailable, hasCode } from './errors.js';
 import { stringify } from './json.js';
-import { newKey, preferring } from './request.js';
+import { newKey, withPreferences } from './request.js';
 import { backoffMs, now, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
@@ -39,7 +39,7 @@ const bodyOfCommit = (operations) =>
  *  @param {'keep'} [timestamps]
  *  @param {(reply: api.Reply) => void} [receive] asks for the stored documents, and gets the response */
 export async function sendCommit(db, operations, { signal, unlock }, timestamps, receive) {
-  const headers = { 'Idempotency-Key': newKey(), ...preferring(!receive && MINIMAL.Prefer, unlock) };
+  const headers = withPreferences({ 'Idempotency-Key': newKey() }, !receive && MINIMAL.Prefer, unlock);
   const path = `/v1/transactions${query({ timestamps })}`;
   const send = (/** @type {Step[]} */ some) =>
     db.request('POST', path, { encoded: bodyOfCommit(some), headers, signal });

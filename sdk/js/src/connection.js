@@ -224,13 +224,12 @@ export class Connection {
     } catch (error) {
       return this.#close(error);
     }
+    if (this.#sent.length < sentBefore) this.#lastResponseAt = now();
     if (this.#unsettled === 0) {
       if (this.#sent.length > 0 || !this.#pool.has(this)) return this.#close();
       this.#socket.unref();
-      this.#idleMs = stopwatch();
-      this.#wakeAt(now() + IDLE_MS);
-    } else if (this.#sent.length < sentBefore) {
-      this.#lastResponseAt = now();
+      this.#idleMs = stopwatch(this.#lastResponseAt);
+      this.#wakeAt(this.#lastResponseAt + IDLE_MS);
     }
     return this.#pool.admit();
   }

@@ -140,10 +140,9 @@ function lineOf(collection, given, index, existing, key, found) {
     // With a key, the node makes the id, unless the model may not take a generated one.
     const leavesId = key && document.id === undefined && (insertHasId || !needsOwnNumbers(collection));
     line.lacksId = line.hasNewId = document.id === undefined && !leavesId;
-    if (leavesId) line.id = document.id;
-    else line.id = line.hasNewId ? newId() : check('Its id', ID, document.id);
+    line.id = document.id === undefined ? document.id : check('Its id', ID, document.id);
     const isPlain = document.id === undefined && document.constructor === Object;
-    line.text = stringify(isPlain ? document : { ...document, id: line.lacksId ? undefined : line.id });
+    line.text = stringify(isPlain ? document : { ...document, id: line.id });
     line.needsDocument = needsDocument;
     if (merge) Object.assign(line, merge);
     if (!found) key?.note(line, document);
@@ -213,7 +212,7 @@ async function checkAgainstStored(db, collection, lines, { existing, by, expires
     if (needsDocument && keepsParts(text)) writtenSingly.add(String(id));
   }
 
-  for (const [index, line] of lines.entries()) {
+  for (const line of lines.filter(({ id }) => id !== undefined)) {
     const key = String(line.id);
     if (line.result || !documents.has(key)) continue;
     try {
@@ -226,7 +225,7 @@ async function checkAgainstStored(db, collection, lines, { existing, by, expires
       const mayBeLeft = by && stored && !changesExpiry && !timestamps;
       line.isUnchanged = Boolean(mayBeLeft) && differsOnlyInTimestamps(collection, stored, documents.get(key));
     } catch (error) {
-      noteViolation(error, line, index);
+      noteViolation(error, line, line.index);
     }
     line.needsDocument = writtenSingly.has(key);
   }
@@ -367,7 +366,7 @@ async function importLines(db, collection, target, all, signal) {
 
 const lacksSerialId = (/** @type {ImportLine} */ { hasNewId, result }) => hasNewId && result?.rule === 'x-serial';
 
-/** Puts reserved numbers in place of the ULIDs that were refused, or are not sent yet.
+/** Gives reserved numbers to the new documents whose ULIDs were refused, or that are not sent yet.
  *  @param {Coracle} db @param {Collection} collection @param {ImportLine[]} lines @param {AbortSignal} [signal] */
 async function numberLines(db, { name }, lines, signal) {
   const unnumbered = lines.filter((line) => lacksSerialId(line) || (line.hasNewId && !line.result));
@@ -434,6 +433,7 @@ function refusalOf(lines) {
 async function storeLines(db, collection, target, lines, signal) {
   const store = (/** @type {ImportLine[]} */ batch) => storeBatch(db, collection, target, batch, signal);
   if (await expectsSerialIds(db, collection, lines, signal)) await numberLines(db, collection, lines, signal);
+  for (const line of lines) if (line.hasNewId) line.id ??= newId();
   const unnumbered = refusesUlids(collection) ? lines.filter(({ hasNewId }) => hasNewId) : [];
   for (const line of unnumbered) line.result = missingIdViolation().problem;
   if (unnumbered.length > 0) throw refusalOf(lines);

@@ -137,10 +137,10 @@ export function prepare(givenMethod, givenPath, options) {
   return request;
 }
 
-/** Returns the header Prefer, if there is a preference. @param {(string | false | undefined)[]} preferences
- *  @returns {Record<string, string>} */
-export const preferring = (...preferences) =>
-  preferences.some(Boolean) ? { Prefer: preferences.filter(Boolean).join(', ') } : {};
+/** Returns the headers, with Prefer if there is a preference. @param {Record<string, string> | undefined} headers
+ *  @param {(string | false | undefined)[]} preferences */
+export const withPreferences = (headers, ...preferences) =>
+  preferences.some(Boolean) ? Object.assign({ Prefer: preferences.filter(Boolean).join(', ') }, headers) : headers;
 
 export const newKey = () => environment.crypto?.randomUUID?.() ?? newId();
 

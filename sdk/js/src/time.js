@@ -23,18 +23,15 @@ const timers = findTimers();
 export const now = () => timers.performance.now();
 
 // One call for many random numbers takes hardly longer than a call for one.
-const RANDOM_WORDS_DRAWN = 128;
-/** @type {number[]} */
-let randomWords = [];
+const randomWords = new Uint32Array(128);
+let randomWordsLeft = 0;
 
 /** Returns 32 random bits. */
 function randomWord() {
   // Node.js 18 has no global crypto. Its Math.random() is seeded well enough to keep ids apart.
   if (!environment.crypto) return (Math.random() * 2 ** 32) >>> 0;
-  if (randomWords.length === 0) {
-    randomWords = [...environment.crypto.getRandomValues(new Uint32Array(RANDOM_WORDS_DRAWN))];
-  }
-  return /** @type {number} */ (randomWords.pop());
+  if (randomWordsLeft === 0) randomWordsLeft = environment.crypto.getRandomValues(randomWords).length;
+  return randomWords[--randomWordsLeft];
 }
 
 const ID_PART = 2 ** 40;
@@ -68,8 +65,7 @@ export function newId() {
 
 /** Returns a function that tells the milliseconds since now. It uses two clocks, since the monotonic one may stand
  *  still while the machine sleeps, and the other one may be set back. */
-export function stopwatch() {
-  const monotonic = now();
+export function stopwatch(monotonic = now()) {
   const wall = Date.now();
   return () => Math.max(now() - monotonic, Date.now() - wall);
 }

@@ -59,7 +59,7 @@ const unknownResult = ({ name }) => unknownOutcome(`upsert() has written to "${n
 function filledDocument(collection, { key, document }) {
   try {
     const filled = fillForAdd(collection, document);
-    const body = filled === document ? { ...document } : copyAsJson(documentOf(filled));
+    const body = filled === document ? document : copyAsJson(documentOf(filled));
     if (hasModelWithRules(collection)) key.checkCreated(body); // The model may have changed the key.
     body.id ??= null; // The node puts its id there, which is where a transaction stores it too.
     return body.id === null || ID.test(body.id) ? body : undefined;

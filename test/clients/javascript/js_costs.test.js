@@ -26,6 +26,15 @@ test('a large addAll() sends each document once, with serial ids and without', a
   assert.deepEqual([ulids[0].length, imports], [26, 2]);
 });
 
+test('addAll() does not take a document without an id for the one with the id "undefined"', async () => {
+  const model = z.object({ id: z.string(), from: z.int().default(0), to: z.int() }).refine(({ from, to }) => from < to);
+  const spans = new Coracle(cluster.leader.url).collection('spans', { model });
+  await spans.put('undefined', { from: 5, to: 9 });
+  const [id] = await spans.addAll([{ from: 20, to: 30 }, { id: 'undefined', to: 7 }], { existing: 'merge' });
+  const stored = await spans.getMany([id, 'undefined']);
+  assert.deepEqual(stored, [{ id, from: 20, to: 30 }, { id: 'undefined', from: 5, to: 7 }]);
+});
+
 test('bodies arrive whole on both sides of the size of the shared buffer', async () => {
   const texts = new Coracle(cluster.leader.url).collection('texts');
   const given = ['a', 'ü', '€', '😀'].flatMap((unit) =>
