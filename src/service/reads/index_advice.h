@@ -10,8 +10,8 @@
  * None begins if the node or the request lacks the memory.
  *
  * Lists share a shape if they have the same token, fields and operators. The shape gets its first advice when
- * they have examined 32,768 documents, or as many as the collection has, and new advice at growing
- * intervals. */
+ * they have caused about as much work as an advisor does, or when one of them takes a second. It gets new
+ * advice at growing intervals. */
 #ifndef CORACLE_READS_INDEX_ADVICE_H
 #define CORACLE_READS_INDEX_ADVICE_H
 

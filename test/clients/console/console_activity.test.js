@@ -36,7 +36,7 @@ test('the first entry names the token and the cure', { timeout: LIMIT_MS }, asyn
   await first.getByText('would help').waitFor({ state: 'detached' });
   assert.equal((await ask(leader, 'GET', '/v1/collections/orders/indexes/status,total')).status, 200);
 
-  await ask(leader, 'GET', '/v1/collections/orders?sort=total&collation=caseless');
+  for (let n = 0; n < 100; n++) await ask(leader, 'GET', '/v1/collections/orders?sort=total&collation=caseless');
   await press(page, 'Make this index');
   await page.locator('dialog button.main').click();
   await page.getByRole('dialog').waitFor({ state: 'detached' }); // the advice also goes while its node is slow

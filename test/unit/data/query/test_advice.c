@@ -140,10 +140,18 @@ static bool complete_advice(void) {
   return had_work;
 }
 
-ADVICE_TEST(an_ordinary_list_does_not_wait_for_its_advice) {
+/* Repeats a list until its advice begins. That must take about 200,000 examined documents. */
+static void begin_advice(const char *target) {
+  size_t examined = 0;
   c.budget = NODE_TURN_UNITS / 4;
   c.keeps_background = true;
-  ask(&c, "GET", ITEMS "?limit=10&to:eq=7", NULL, NULL);
+  for (; !api_has_background_work(c.api) && examined < 300000; examined += DOCUMENTS)
+    ask(&c, "GET", target, NULL, NULL);
+  assert_in_range(examined, 150000, 250000);
+}
+
+ADVICE_TEST(an_ordinary_list_does_not_wait_for_its_advice) {
+  begin_advice(ITEMS "?limit=10&to:eq=7");
   const size_t slices = c.slices;
   assert_true(complete_advice());
   assert_in_range(slices, 1, 2 * list_with_logged_advice("to:eq=7", "to"));
@@ -159,8 +167,7 @@ ADVICE_TEST(a_list_that_is_slow_enough_for_the_log_waits) {
 }
 
 ADVICE_TEST(the_collection_may_be_deleted_while_it_is_sampled) {
-  c.keeps_background = true;
-  ask(&c, "GET", ITEMS "?to:eq=7", NULL, NULL);
+  begin_advice(ITEMS "?to:eq=7");
   api_step_background(c.api, c.replica, 10000);
   ask(&c, "DELETE", ITEMS "?drop=true", NULL, NULL);
   assert_int_equal(c.status / 100, 2);
@@ -170,10 +177,9 @@ ADVICE_TEST(the_collection_may_be_deleted_while_it_is_sampled) {
 ADVICE_TEST(a_shape_keeps_its_advice_until_other_values_cause_its_work) {
   static const char wide[] = "day:gte=10&sort=-sold&count=false",
                     narrow[] = "day:gte=598&sort=-sold&count=false";
-  c.budget = NODE_TURN_UNITS / 4;
-  ask(&c, "GET", ITEMS "?limit=10&day:gte=9&sort=-sold&count=false", NULL, NULL);
+  begin_advice(ITEMS "?limit=10&day:gte=9&sort=-sold&count=false");
+  complete_advice();
   list_with_logged_advice(wide, "sold");
-  c.keeps_background = true;
   size_t renewals = 0;
   for (int i = 0; i < 100; i++, renewals += complete_advice()) list_with_logged_advice(narrow, NULL);
   assert_int_equal(renewals, 1);
@@ -182,13 +188,16 @@ ADVICE_TEST(a_shape_keeps_its_advice_until_other_values_cause_its_work) {
 
 ADVICE_TEST(ever_new_shapes_get_a_small_share_of_the_work) {
   size_t advised = 0;
-  c.keeps_background = true;
-  c.budget = NODE_TURN_UNITS / 4;
+  c.budget = 10000;
+  c.between = let_a_second_pass; /* so each shape wants advice at once */
   for (int i = 0; i < 100; i++) {
     char target[128];
     snprintf(target, sizeof target, ITEMS "?field%d:eq=1", i);
-    ask(&c, "GET", target, NULL, NULL);
-    advised += complete_advice();
+    ask_begin(&c, "GET", target, NULL, (struct slice){0});
+    while (ask_on(&c)) continue;
+    const struct slice cost = api_call_explain_cost(&c.call);
+    advised += memmem(cost.at, cost.n, "would help", strlen("would help")) != NULL;
+    ask_end(&c);
   }
   assert_in_range(advised, 10, 40);
 }
@@ -202,6 +211,7 @@ ADVICE_TEST(a_request_may_end_at_any_step_of_its_advice) {
     for (size_t i = 0; i < steps && is_cut; i++) is_cut = ask_on(&c);
     ask_end(&c);
   }
-  ask(&c, "GET", ITEMS "?limit=10&to:eq=7", NULL, NULL);
+  begin_advice(ITEMS "?limit=10&to:eq=7");
+  complete_advice();
   list_with_logged_advice("to:eq=7", "to"); /* no advisor is left at work */
 }

@@ -71,7 +71,9 @@ static const json_t *shape(const char *query) {
   return row;
 }
 
-static void await_advice(void) {
+/* A shape gets advice when it has examined a small collection a hundred times. */
+static void earn_advice(const char *method, const char *target, const char *body) {
+  for (int i = 0; i < 100; i++) ask(method, target, body, 200);
   world_run(w, 1000);
 }
 
@@ -79,17 +81,18 @@ TEST(lists_that_differ_in_values_have_one_shape) {
   begin(1, 200);
   ask("GET", ORDERS "?kind:eq=7&sort=-total&limit=3", NULL, 200);
   ask("GET", ORDERS "?kind:eq=secret&sort=-total", NULL, 200);
-  await_advice();
+  world_run(w, 1000);
   const json_t *row = shape("kind:eq sort=-total");
   assert_string_equal(text(row, "collection"), "orders");
-  assert_string_equal(text(row, "missing_index"), "kind,total");
+  assert_string_equal(text(row, "missing_index"), "null");
   assert_int_equal(number(row, "calls"), 2);
   assert_int_equal(number(row, "examined"), 400);
   assert_int_equal(number(row, "returned"), 3);
+  earn_advice("GET", ORDERS "?kind:eq=7&sort=-total&limit=3", NULL);
+  assert_string_equal(text(shape("kind:eq sort=-total"), "missing_index"), "kind,total");
   ask("PUT", ORDERS "/indexes/kind,total", NULL, 201);
   assert_string_equal(text(shape("kind:eq sort=-total"), "missing_index"), "null");
-  ask("GET", ORDERS "?sort=kind,total&collation=caseless&limit=3", NULL, 200);
-  await_advice();
+  earn_advice("GET", ORDERS "?sort=kind,total&collation=caseless&limit=3", NULL);
   assert_string_equal(text(find(look(0, ""), "missing_collation", "caseless"), "missing_index"),
                       "kind,total");
   ask("PUT", ORDERS "/indexes/kind,total?collation=caseless", NULL, 201);
@@ -120,9 +123,7 @@ TEST(reads_and_changes_have_the_shape_of_their_costliest_list) {
   assert_string_equal(text(row, "collection"), "orders");
   assert_int_equal(number(row, "examined"), 202);
   assert_null(find(look(0, ""), "query", "id:eq"));
-  await_advice();
-  ask("PATCH", ORDERS "?shop:eq=secret&limit=1", "{\"a\":1}", 200);
-  await_advice();
+  earn_advice("PATCH", ORDERS "?shop:eq=secret&limit=1", "{\"a\":1}");
   assert_string_equal(text(shape("shop:eq"), "missing_index"), "shop");
   end();
 }

@@ -342,9 +342,6 @@ TEST(a_scan_gives_way_after_a_short_request) {
   struct world *w = formed(1, 1);
   struct talk t;
   import(w, 3000, 2000);
-  /* The first list of a shape begins the advice, which works beside the next. */
-  assert_int_equal(world_status(w, 0, "GET", "/v1/collections/c?y:exists=false&q=d&search=id&limit=1", NULL),
-                   200);
   talk_open(&t, w, 0);
   assert_int_equal(world_status(w, 0, "GET", "/v1/collections/c/d000001", NULL), 200);
   say(&t, "GET /v1/collections/c?y:exists=false&q=d&search=id&limit=1 HTTP/1.1\r\nHost: x\r\n\r\n");

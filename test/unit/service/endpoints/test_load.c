@@ -47,7 +47,7 @@ TEST(groups_should_be_fast_although_they_are_streamed) {
   struct bytes cost = {0};
   client_open(&c, LEADER, API_REDIRECT);
   for (int i = 0; i < 1000; i++) ask(&c, "POST", ITEMS, JSON, "{\"kind\":1}");
-  ask(&c, "GET", ITEMS "?group=kind", NULL, NULL); /* its shape gets advice */
+  for (int i = 0; i < 100; i++) ask(&c, "GET", ITEMS "?group=kind", NULL, NULL); /* its shape gets advice */
   ask_begin(&c, "GET", ITEMS "?group=kind", NULL, (struct slice){0});
   while (ask_on(&c)) continue;
   assert_true(api_call_should_be_fast(&c.call));
