@@ -1,6 +1,7 @@
 /* The blocks of the word index: how store views share them, writes change them, and searches read them. */
 #include "index/word_index.h"
 
+#include "base/bits.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -530,6 +531,8 @@ static void advance_to_next_block(struct word_reader *r) {
         __builtin_prefetch(&bits[(r->rows[i] * shape.slots + slot) / 64]);
   }
   const size_t rows_read = find_block_candidates(r, shape, r->next);
+  for (size_t w = 0; w < r->words_n; w++)
+    FOR_EACH_BIT (i, r->candidates[w]) __builtin_prefetch(&r->slots[64 * w + i]);
   r->next += shape.slots;
   r->rows_needed = rows_read >= r->rows_needed ? rows_read : r->rows_needed - 1;
   /* The row that ruled out the last candidates moves to the front, so rare grams come to be read first. */
@@ -537,11 +540,6 @@ static void advance_to_next_block(struct word_reader *r) {
   const uint32_t decisive = r->rows[rows_read - 1];
   memmove(r->rows + 1, r->rows, (rows_read - 1) * sizeof *r->rows);
   r->rows[0] = decisive;
-}
-
-/* Returns the current block's next candidate without consuming it. There must be one. */
-static const struct store_record *peek_candidate(const struct word_reader *r) {
-  return r->slots[64 * (r->words_n - 1) + (size_t)__builtin_ctzll(r->candidates[r->words_n - 1])].record;
 }
 
 const struct store_record *word_reader_next(struct word_reader *r, size_t *budget) {
@@ -553,9 +551,9 @@ const struct store_record *word_reader_next(struct word_reader *r, size_t *budge
     else
       seek_nonempty_class(r, r->class + 1);
   }
-  const struct store_record *record = peek_candidate(r);
+  const struct store_record *record =
+      r->slots[64 * (r->words_n - 1) + lowest_bit(r->candidates[r->words_n - 1])].record;
   r->candidates[r->words_n - 1] &= r->candidates[r->words_n - 1] - 1;
   trim_candidate_mask(r);
-  if (r->words_n > 0) __builtin_prefetch(peek_candidate(r));
   return record;
 }

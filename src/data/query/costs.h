@@ -10,6 +10,7 @@ TUNABLE(COST_MEMBER, 96, 12, 4096);     /* through an intersection, whose order 
 TUNABLE(COST_DOCUMENT, 144, 12, 4096);  /* through an index */
 TUNABLE(COST_CANDIDATE, 256, 12, 4096); /* through a search */
 TUNABLE(COST_GROUPING, 48, 1, 4096);    /* adding it to its groups */
+TUNABLE(COST_SORTING, 256, 1, 4096);    /* sorting it into a page */
 
 TUNABLE(COST_RANGE, 192, 1, 256); /* searching a tree for the start of a range */
 TUNABLE(COST_KEY, 16, 1, 32);     /* testing a key against the filters */

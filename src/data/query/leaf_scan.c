@@ -165,7 +165,11 @@ static void parse_rows(struct leaf_scan *l, uint64_t rows, size_t *budget) {
   uint64_t unfetched = rows;
   size_t units = 0, parsed_n = 0, document_bytes = 0, head_bytes = 0, tail_bytes = 0;
   if (l->prefetching.needs_length) {
-    FOR_EACH_BIT (i, rows) __builtin_prefetch(&l->records[i]->body_bytes);
+    /* The body's length and its place may be in different lines of the processor's cache. */
+    FOR_EACH_BIT (i, rows) {
+      __builtin_prefetch(&l->records[i]->body_bytes);
+      __builtin_prefetch(&l->records[i]->id_bytes);
+    }
   }
   for (size_t step = 0; rows != 0 && units < BATCH_UNITS; step++) {
     if (unfetched != 0) prefetch_record(l->records[take_first_row(l, &unfetched)], l->prefetching);

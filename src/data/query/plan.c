@@ -66,7 +66,11 @@ double estimate_source_cost(const struct source *source, const struct query *que
   /* Entries that tie are all read, unless they are in order too. `share` may lack a few of them. */
   const bool reads_ties =
       share < 1 && source->ordered > 0 && !source->ranges[source->ranges_n - 1].decides_order;
+  /* Without a filter, the number of sorted documents is certain, and an index in their order always wins. */
+  const bool sorts_all = source->type == SOURCE_COLLECTION && !query_selects(query) && source->ordered == 0 &&
+                         !goal->is_unordered && !source_needs_no_sorting(source, query);
   return (double)passes * each_pass + (reads_ties ? COST_RANGE : 0) +
+         (sorts_all ? COST_SORTING * (double)kept : 0) +
          cost_per_candidate(source) * (expected > least ? expected : least);
 }
 

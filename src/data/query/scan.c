@@ -62,7 +62,7 @@ static void open_words(struct scan *scan) {
 }
 
 static bool are_words_at_end(const struct scan *scan) {
-  return word_reader_is_at_end(&scan->words);
+  return word_reader_is_at_end(&scan->words) && scan->ahead_taken == scan->ahead_added;
 }
 
 static const struct store_record *next_word_candidate(struct scan *scan, size_t *budget) {
@@ -243,25 +243,29 @@ static void leave_index_order(struct scan *scan, size_t *budget) {
 /* ---- Passes ---- */
 
 /* Documents from an index come in batches if the scan wants all of them, in any order, for groups, a sweep or
- * a derivation. An ordinary list stops early, or sifts its candidates by their bytes. */
+ * a derivation. An ordinary list stops early, or sifts its candidates by their bytes. That fails for the
+ * candidates of the word index, which mostly have the text, although perhaps in another field. */
 static bool can_list_batches(const struct scan *scan) {
   enum { CANDIDATES_MIN = 32 };
   const struct scan_report *report = &scan->report;
   const struct source *source = report->source;
   const struct query *query = scan->plan.query;
+  const struct plan_choice *choice = &report->choice;
+  if (source->candidates < CANDIDATES_MIN || (report->goal.disabled & NO_COLUMNS) != 0) return false;
+  if (choice->intersection != scan->among || choice->is_for_groups || !leaf_scan_suits(query, scan->groups))
+    return false;
+  if (scan->method == &by_words) return choice->fallback == NULL || choice->fallback == source;
+
   const bool wants_all =
       report->goal.is_unordered || (query->derivation != NULL && (scan->is_counting || source->ordered == 0));
   if (!wants_all || scan->stage != SCAN_SEARCHING || scan->method != &by_ranges) return false;
-  if (source->candidates < CANDIDATES_MIN || source->repeatable > 0 || source->type == SOURCE_COLLECTION ||
-      source->type == SOURCE_ID_RANGES)
+  if (source->repeatable > 0 || source->type == SOURCE_COLLECTION || source->type == SOURCE_ID_RANGES)
     return false;
 
   /* A batch has documents of several ranges, so no decision may depend on the current one. */
-  const struct plan_choice *choice = &report->choice;
-  if (choice->intersection != scan->among || choice->fallback != NULL || choice->is_for_groups) return false;
-  if (source->ranges_n == 0 || source->ranges[0].alternative != NULL) return false;
-  const bool needs_fields = source->sure < source->candidates || scan->groups != NULL;
-  return needs_fields && (report->goal.disabled & NO_COLUMNS) == 0 && leaf_scan_suits(query, scan->groups);
+  if (choice->fallback != NULL || source->ranges_n == 0 || source->ranges[0].alternative != NULL)
+    return false;
+  return source->sure < source->candidates || scan->groups != NULL;
 }
 
 static void begin_pass(struct scan *scan, enum scan_stage stage, const struct source *source, bool counts) {
@@ -631,11 +635,17 @@ static bool can_use_columns(const struct scan *scan) {
          range->alternative == NULL && !range->may_repeat && leaf_scan_suits(query, scan->groups);
 }
 
+static bool is_page_full(const struct scan *scan) {
+  return scan->best.n > 0 && scan->best.n == scan->best.max;
+}
+
 static void list_batch(struct scan *scan, struct batch_goal *goal, size_t *budget) {
   enum { LISTING_UNITS = 8192 }; /* a batch may take more than the budget has, but only so much */
   size_t n = 0, n_max, units = LISTING_UNITS;
   const struct store_record **records = leaf_scan_list(scan->leaves, &n_max);
-  while (n < n_max && (records[n] = next_in_ranges(scan, &units)) != NULL) n++;
+  if (scan->method == &by_words && !scan->streams && !scan->is_counting)
+    n_max = smaller_of(n_max, scan->best.max); /* see may_be_outside_page() */
+  while (n < n_max && (records[n] = scan->method->next(scan, &units)) != NULL) n++;
   budget_spend(budget, LISTING_UNITS - units);
   const struct source *source = scan->report.source;
   if (source->undecided == 0) goal->met = source->met;
@@ -657,7 +667,7 @@ static void take_batch(struct scan *scan, size_t *budget) {
   /* In an ordered range, the first match after the page ends the reading, so it must not be skipped. */
   if (scan->is_counting || !range_is_ordered(scan->reader.range)) {
     if (scan->has_place) goal.after = &report->place;
-    if (scan->best.n > 0 && scan->best.n == scan->best.max) goal.last = &best_last(&scan->best)->place;
+    if (is_page_full(scan)) goal.last = &best_last(&scan->best)->place;
   }
   if ((goal.after != NULL && sort_forms_needed_around(scan, goal.after)) ||
       (goal.last != NULL && sort_forms_needed_around(scan, goal.last)))
@@ -684,19 +694,21 @@ static enum scan_result examine_batch(struct scan *scan, size_t *budget) {
 
 /* Searching a text costs far more than finding its sort values, and the word index gives its candidates in no
  * order. So a candidate is searched only if it could belong to the page. */
+static bool may_be_outside_page(const struct scan *scan) {
+  /* A count needs every match, and so does the search for one by accident. */
+  if (scan->method != &by_words || scan->is_counting || scan->evaluator.checks_ambiguities) return false;
+  return (is_page_full(scan) || scan->has_place) && !query_has_derived_key(scan->plan.query);
+}
+
 static bool is_outside_page(struct scan *scan, size_t *budget) {
   const struct query *query = scan->plan.query;
   const struct store_record *record = scan->report.record;
-  const bool is_full = scan->best.n > 0 && scan->best.n == scan->best.max;
-  if (!is_full && !scan->has_place) return false;
-  /* A count needs every match, and so does the search for one by accident. */
-  if (scan->is_counting || scan->evaluator.checks_ambiguities) return false;
-  if (query_has_derived_key(query) || record->body_bytes > UNSORTED_BYTES_MAX) return false;
+  if (!may_be_outside_page(scan) || record->body_bytes > UNSORTED_BYTES_MAX) return false;
 
   struct place place = {.id = store_record_id(record)};
   if (query->keys_n > 0) scan_find_values(scan, record, &place, budget);
   if (sort_forms_needed_around(scan, &place)) return false;
-  return (is_full && order_compare(query, &place, &best_last(&scan->best)->place) > 0) ||
+  return (is_page_full(scan) && order_compare(query, &place, &best_last(&scan->best)->place) > 0) ||
          (scan->has_place && order_compare(query, &place, &scan->report.place) <= 0);
 }
 
@@ -745,7 +757,7 @@ static inline enum candidate_state take_candidate(struct scan *scan, size_t *bud
       scan->is_reading ? is_known_to_match(&scan->reader, scan->report.record) : scan->search.is_sure;
   if (is_sure && scan->stage == SCAN_COUNTING) return CANDIDATE_MATCHES;
   scan->report.examined++;
-  if (scan->method == &by_words && is_outside_page(scan, budget)) return CANDIDATE_NONE;
+  if (is_outside_page(scan, budget)) return CANDIDATE_NONE;
   if (is_sure && (scan->keeps_index_order || scan->report.selection->query.keys_n == 0))
     return CANDIDATE_MATCHES;
   if (is_sure)
@@ -761,7 +773,8 @@ static inline enum candidate_state take_candidate(struct scan *scan, size_t *bud
  * batch, and only then a new batch or candidate. */
 static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget) {
   if (!scan->is_evaluating) {
-    if (scan->lists_batches && !scan->has_batch && are_ranges_at_end(scan)) {
+    if (scan->lists_batches && may_be_outside_page(scan)) scan->lists_batches = false;
+    if (scan->lists_batches && !scan->has_batch && scan->method->is_at_end(scan)) {
       end_pass(scan);
       return SCAN_MORE;
     }

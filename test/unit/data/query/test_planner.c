@@ -109,6 +109,14 @@ TEST(single_fields_serve_the_common_lists) {
   close_orders(p);
 }
 
+TEST(a_page_with_all_documents_takes_its_order_from_an_index) {
+  struct pair *p = open_orders(500);
+  declare(p, "created");
+  ask_both(p, ORDERS "?sort=-created&limit=1000&count=false", NULL);
+  assert_header(&p->indexed, "Server-Timing", "examined;desc=500, index;desc=\"created\"");
+  close_orders(p);
+}
+
 TEST(compound_indexes_serve_equal_values_and_then_an_order) {
   struct pair *p = open_orders(ORDERS_N);
   declare(p, "status,created");
@@ -589,7 +597,8 @@ TEST(explain_names_the_index_that_would_help) {
   struct pair *p = open_orders(1400);
   struct client *c = &p->indexed;
   assert_advice(c, "sort=-created&status:eq=open", "status,created");
-  ask(c, "GET", ORDERS "?sort=-created&status:eq=open&limit=5", NULL, NULL); /* its shape gets advice */
+  for (int i = 0; i < 100; i++) /* its shape gets advice */
+    ask(c, "GET", ORDERS "?sort=-created&status:eq=open&limit=5", NULL, NULL);
   ask_begin(c, "GET", ORDERS "?sort=-created&status:eq=open&limit=5", NULL, (struct slice){0});
   while (ask_on(c)) continue;
   struct bytes cost = {0};
@@ -658,5 +667,22 @@ TEST(the_index_of_words_serves_searches) {
   assert_examines(p, "user:contains=U177", ORDERS_N / 20);
   assert_examines(p, "q=77", ORDERS_N); /* too short for the index */
   ask_both(p, ORDERS "?q=late", "Accept: " NDJSON "\r\n");
+  close_orders(p);
+}
+
+TEST(contains_ignores_the_candidates_with_its_text_in_another_field) {
+  struct pair *p = open_orders(ORDERS_N);
+  struct bytes lines = {0};
+  for (int i = 0; i < 600; i++)
+    bytes_printf(&lines, "{\"id\":\"p%d\",\"total\":%d,\"%s\":\"by the Harbour\"}\n", i, i * 37 % 100,
+                 i % 4 == 0 ? "user" : "note");
+  import(p, &lines);
+  declare(p, "*");
+  assert_examines(p, "user:contains=harbour", 600);
+  assert_header(&p->indexed, "X-Total-Count", "150");
+  assert_examines(p, "user:contains=harbour&total:gt=9&sort=-total&count=false", 600);
+  assert_examines(p, "user:contains=harbour&count=false", ORDERS_N / 2); /* a walk comes first */
+  ask_both(p, ORDERS "?user:contains=harbour&group=total", NULL);
+  ask_both(p, ORDERS "?user:contains=harbour", "Accept: " NDJSON "\r\n");
   close_orders(p);
 }
