@@ -5,6 +5,7 @@
 #include "filter/derivation.h"
 #include "filter/instants.h"
 #include "filter/internal.h"
+#include "filter/sieve.h"
 #include "filter/two_fields.h"
 
 enum {

@@ -5,6 +5,7 @@
 #include "filter/caseless.h"
 #include "filter/derivation.h"
 #include "filter/internal.h"
+#include "filter/sieve.h"
 #include "filter/two_fields.h"
 
 #include <assert.h>

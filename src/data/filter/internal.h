@@ -125,21 +125,12 @@ bool operator_takes_as_field(const struct operator_row *, struct slice value, st
 enum evaluation evaluate_field(struct evaluator *, const struct condition *, struct slice value,
                                size_t *budget);
 
-/* ---- Looking at bytes: sieve.c ---- */
-
-enum { SIEVE_BYTES_MIN = 16 }; /* of a text */
+/* ---- Looking at bytes ---- */
 
 /* Returns true if every match has the text of the first operand. A number does not count: 10 equals 1e1. */
 static inline bool needs_text(const struct condition *c) {
   return operator_has(c->row, OP_TEXT) && c->operands_n == 1 &&
          (c->row->form == TAKES_STRING || c->operands[0].type == JSON_STRING);
 }
-
-/* Returns true if the text has no escapes and, with `is_ascii`, nothing but ASCII. */
-bool sieve_needs_no_decoding(struct slice text, bool is_ascii);
-/* Returns the first place from `from` on where `wanted` may stand in any case of its ASCII letters, or NULL.
- * Each comparison takes one of the *tries; without any left, a place is returned unchecked. `wanted` is not
- * empty, and at least SIEVE_BYTES_MIN shorter than the text. */
-const char *sieve_find_candidate(struct slice text, const char *from, struct slice wanted, size_t *tries);
 
 #endif

@@ -1,5 +1,6 @@
-/* Searches the raw bytes of a document, 16 at a time, without parsing its JSON. */
-#include "filter/internal.h"
+#include "filter/sieve.h"
+
+#include "json/scan.h"
 
 /* Compilers turn operations on this type into SIMD instructions if the processor has them. */
 typedef uint8_t byte_vector __attribute__((vector_size(SIEVE_BYTES_MIN)));

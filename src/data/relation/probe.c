@@ -200,7 +200,10 @@ void probe_reset(struct part *part) {
 /* An answer is kept if its id may come again, and finding it again would cost more than keeping it. */
 static bool keeps_answer(const struct part *part) {
   if (part->all->run->options.judges_writes) return true;
-  if (part_is_by_id(part)) return part_has_filter(part) && part_may_remember(part, &part->run->answers);
+  /* An export outlasts writes, and each lookup must then search the view's tree. */
+  if (part_is_by_id(part))
+    return (part_has_filter(part) || part->all->run->options.streams) &&
+           part_may_remember(part, &part->run->answers);
   /* The root's documents differ, and so do the children of different parents, unless arrays name them. */
   for (const struct part *outer = part->outer; outer->level > 0; outer = outer->outer)
     if (part_is_by_id(outer) || outer->refers.condition->rest.n > 0)

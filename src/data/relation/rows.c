@@ -1,5 +1,6 @@
 /* Writes a document with its joins, depth first, and then its computed fields. So a page fetches little more
  * than it has space for. */
+#include "filter/sieve.h"
 #include "relation/internal.h"
 
 /* One document that is being written. */
@@ -102,10 +103,18 @@ static bool has_optional_escape(struct slice text) {
 
 /* A name with a control character has several spellings even without optional escapes. */
 static bool may_have_name(struct slice object, const struct bytes *quoted_name, size_t *budget) {
-  enum { SEARCHED_PER_UNIT = 16 };
+  enum { SEARCHED_PER_UNIT = 16, TRIES_MAX = 16 };
+  const struct slice name = slice_of_bytes(quoted_name);
   budget_spend(budget, object.n / SEARCHED_PER_UNIT);
-  return memchr(quoted_name->data, '\\', quoted_name->n) != NULL ||
-         memmem(object.at, object.n, quoted_name->data, quoted_name->n) != NULL;
+  if (memchr(name.at, '\\', name.n) != NULL) return true;
+
+  /* The sieve is five times as fast as memmem(). It looks at both ends of a text, and two quotes say little.
+   */
+  const struct slice unopened = {name.at + 1, name.n - 1};
+  if (object.n >= unopened.n + SIEVE_BYTES_MIN &&
+      sieve_find_candidate(object, object.at, unopened, &(size_t){TRIES_MAX}) == NULL)
+    return false;
+  return memmem(object.at, object.n, name.at, name.n) != NULL;
 }
 
 /* A search of the bytes is much faster than a walk, but cannot pause, and finds only one spelling. */

@@ -139,7 +139,7 @@ TEST(mistakes_are_explained) {
       {"'join':{'j':{" LIST "},'k':{'one':'boards','by':'j.board'}}", "inside it"},
       {JOIN(LIST) ",'expand':'list:lists'", "cannot be combined"},
       {JOIN(LIST) ",'overlay':[{'path':'lists/7','document':null}]", "Read before you write"},
-      {HAS(LIST) ",'guard':'delete'", "bulk write"},
+      {HAS(LIST) ",'guard':'delete'", "must follow a reference"},
       {HAS(LIST ",'fields':'n'"), "takes no fields"},
       {"'filter':{'also':{'any':{'$has':{" LIST "}}}}", "inside any"},
   };
@@ -169,9 +169,9 @@ TEST(each_route_takes_or_refuses_them) {
       {"GET", COLLECTIONS "cards?join=lists", NULL, "", 400, "must be JSON"},
       {"GET", COLLECTIONS "cards/a?join={}", NULL, "", 400, "POST /v1/reads"},
       {"GET", "/v1/changes?collection=cards&filter=" ORPHANS, NULL, "", 400, "only in queries"},
-      {"DELETE", COLLECTIONS "cards?limit=all&filter=" ORPHANS, NULL, "", 400, "only in queries"},
+      {"DELETE", COLLECTIONS "cards?limit=all&filter=" ORPHANS, NULL, "", 400, "must follow a reference"},
       {"PATCH", COLLECTIONS "cards?limit=1&filter=body", JSON, "{'patch':{},'filter':" ORPHANS "}", 400,
-       "only in queries"},
+       "takes no $has"},
   };
   struct client c;
   open_board(&c);
@@ -273,6 +273,18 @@ static void open_large_board(struct client *c) {
   client_open(c, LEADER, API_REDIRECT);
   for (int i = 0; i < 10; i++) store(c, "lists", quoted("{'id':%d,'n':%d}", i, i));
   for (int i = 0; i < 2000; i++) store(c, "cards", quoted("{'id':%d,'list':%d,'n':%d}", i, i / 200, i));
+}
+
+TEST(an_export_looks_each_parent_up_once) {
+  struct client c;
+  open_large_board(&c);
+  ask_begin(&c, "GET", quoted(COLLECTIONS "cards?join={'j':{" LIST "}}"), "Accept: application/x-ndjson\r\n",
+            (struct slice){0});
+  while (ask_on(&c)) continue;
+  assert_int_equal(c.call.usage.examined, 2000 + 10);
+  ask_end(&c);
+  assert_answer(&c, 200, "{'id':1999,'list':9,'n':1999,'j':{'id':9,'n':9}}");
+  client_close(&c);
 }
 
 TEST(parts_read_few_documents) {
