@@ -3,6 +3,7 @@
 
     python3 test/bench/reads.py BUILD/coracle [--documents 1000000] [--rounds 7] [--requests 300] [--nodes 1]
     python3 test/bench/reads.py BUILD/coracle --followers [--beside PROGRAM] [--seconds 0.5] [--link-ms 5]
+    python3 test/bench/reads.py BUILD/coracle --confirmation [--beside PROGRAM] [--requests 300]
 
 The page is compared with a plain page, and with MongoDB's $lookup.
 
@@ -14,7 +15,11 @@ The exit status is 1 if the pages differ.
 
 With --followers, wrk reads one document at a time, in turns at the leader of three voters and at a follower. The nodes
 run on one host, and then, as root, in network namespaces with a round trip of --link-ms. The client is close to the
-node that it asks. A read's round trips are its median time, divided by that of a byte's echo over the same link."""
+node that it asks. A read's round trips are its median time, divided by that of a byte's echo over the same link.
+
+With --confirmation, one connection reads one document at the leader of three voters, as the clients do. The table has
+the processor time of all nodes, and the time of a read while each follower in turn is frozen. The programs take
+turns, and a figure is the median of the rounds."""
 
 import argparse
 import contextlib
@@ -219,10 +224,63 @@ def measure_followers(maker: ClusterMaker, options: argparse.Namespace) -> None:
         compare_roles(maker, options, network)
 
 
+# ---- The confirmation of a read at the leader
+
+
+def time_reads(leader: Node, requests: int) -> list[float]:
+    """Returns the microseconds of each read."""
+    times = []
+    with leader.connect() as connection:
+        for _ in range(requests):
+            begin = time.perf_counter()
+            if (answer := connection.request("GET", DOCUMENT)).status != 200:
+                raise Failure(f"a read has failed: {answer}")
+            times.append((time.perf_counter() - begin) * 1e6)
+    return times
+
+
+def confirmation_round(cluster: Cluster, requests: int) -> list[float]:
+    """Returns the cells of one row."""
+    leader, followers = cluster.wait_formed()
+    before = [node.processor_s() for node in (leader, *followers)]
+    times = time_reads(leader, requests)
+    spent = [(node.processor_s() - old) / requests * 1e6 for node, old in zip((leader, *followers), before)]
+
+    frozen_times = []
+    for follower in followers:
+        follower.pause()
+        frozen_times += time_reads(leader, requests)
+        follower.resume()
+        cluster.wait_formed()  # The follower has then worked off its heartbeats.
+    medians = statistics.median(times), statistics.median(frozen_times)
+    return [spent[0], sum(spent[1:]), sum(spent), *medians, max(frozen_times)]
+
+
+def measure_confirmation(maker: ClusterMaker, options: argparse.Namespace) -> None:
+    programs = {"this": options.binary} | ({"beside": options.beside} if options.beside else {})
+    clusters = {name: maker(3) for name in programs}
+    for name, cluster in clusters.items():
+        start_cluster(cluster, programs[name])
+    rounds: dict[str, list[list[float]]] = {name: [] for name in programs}
+    for name in in_turns(list(programs), options.rounds):
+        rounds[name].append(confirmation_round(clusters[name], options.requests))
+
+    print("Microseconds for a linearizable read at the leader\n")
+    print("| program | leader's processor | followers' | all | median time | with a frozen follower | slowest |")
+    print("|---" * 7 + "|")
+    for name, rows in rounds.items():
+        print(f"| {name} | {' | '.join(f'{statistics.median(column):,.0f}' for column in zip(*rows))} |")
+    if options.beside:
+        ratios = [[ours / other for ours, other in zip(*pair)] for pair in zip(*rounds.values())]
+        print(f"| this ÷ beside | {' | '.join(f'{statistics.median(column):.2f}' for column in zip(*ratios))} |")
+
+
 if __name__ == "__main__":
     parser = parser_of(__doc__, documents=1_000_000, rounds=7, requests=300, nodes=1, seconds=0.5)
     parser.add_argument("--followers", action="store_true", help="compare a follower with the leader")
-    parser.add_argument("--beside", type=os.path.abspath, help="another program, for --followers")
+    parser.add_argument("--confirmation", action="store_true", help="the cost of a read at the leader of three voters")
+    parser.add_argument("--beside", type=os.path.abspath, help="another program, for --followers and --confirmation")
     parser.add_argument("--link-ms", type=float, default=5, help="the round trip between the hosts (5)")
     arguments = parser.parse_args()
-    run_benchmark(measure_followers if arguments.followers else measure_pages, arguments)
+    measure = measure_followers if arguments.followers else measure_pages
+    run_benchmark(measure_confirmation if arguments.confirmation else measure, arguments)

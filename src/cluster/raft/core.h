@@ -106,6 +106,7 @@ struct raft_peer {
   struct coracle_raft_position acknowledged;
   struct raft_sending sending;
   struct raft_window window;
+  bool is_spare;            /* leader only: a majority has answered without it, so reads ask it last */
   uint64_t round_answered;  /* leader only: the newest round of heartbeats that it answered */
   uint64_t last_contact_ms; /* when a valid message last came; 0: never */
 };
@@ -292,6 +293,8 @@ void raft_receive_vote_reply(struct coracle_raft *, const struct coracle_raft_me
 
 /* heartbeat.c */
 void raft_broadcast_heartbeat(struct coracle_raft *);
+/* A round that leaves out learners and spare voters. */
+void raft_ask_majority(struct coracle_raft *);
 void raft_leader_timeout(struct coracle_raft *);
 /* The leader of this term was heard: follow it. False when that cannot be (dropped and counted). */
 bool raft_hear_leader(struct coracle_raft *, const struct coracle_raft_message *);
@@ -308,6 +311,8 @@ void raft_receive_read_request(struct coracle_raft *, const struct coracle_raft_
 void raft_receive_read_reply(struct coracle_raft *, const struct coracle_raft_message *);
 /* A round of heartbeats begins (section 6.4, step 3): it confirms all reads that wait for one. */
 void raft_reads_join_round(struct coracle_raft *);
+/* The peer has answered a newer round than before. */
+void raft_note_answer(struct coracle_raft *, struct raft_peer *, uint64_t round);
 /* Leader, at the end of every step: answers what is confirmed, begins a round for those that wait. */
 void raft_advance_reads(struct coracle_raft *);
 /* Leadership, or the leader, is lost. */

@@ -187,6 +187,7 @@ void raft_become_leader(struct coracle_raft *raft) {
     peer->checked = false;
     peer->acknowledged = (struct coracle_raft_position){0};
     peer->round_answered = 0;
+    peer->is_spare = false;
     peer->link = peer->id == raft->options.id; /* streams run from leader to follower: these are new ones */
   }
 

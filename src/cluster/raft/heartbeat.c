@@ -2,12 +2,12 @@
  * them; a leader that a majority of voters no longer answers steps down (check-quorum, section 6.2). */
 #include "raft/core.h"
 
-void raft_broadcast_heartbeat(struct coracle_raft *raft) {
+static void send_round(struct coracle_raft *raft, bool asks_all) {
   raft->round++;
   raft_reads_join_round(raft);
   for (size_t i = 0; i < raft->peers_n; i++) {
     struct raft_peer *peer = &raft->peers[i];
-    if (peer->id == raft->options.id) continue;
+    if (peer->id == raft->options.id || (!asks_all && (peer->is_spare || !peer->voter))) continue;
     raft_window_heartbeat_sent(raft, peer);
     struct coracle_raft_message *heartbeat = raft_message(raft, CORACLE_RAFT_HEARTBEAT, peer->id);
     heartbeat->after_sequence = raft->vote_sequence;
@@ -16,6 +16,14 @@ void raft_broadcast_heartbeat(struct coracle_raft *raft) {
     heartbeat->heartbeat.commit = peer->match < raft->commit_index ? peer->match : raft->commit_index;
     heartbeat->heartbeat.leader_commit = raft->commit_index;
   }
+}
+
+void raft_broadcast_heartbeat(struct coracle_raft *raft) {
+  send_round(raft, true);
+}
+
+void raft_ask_majority(struct coracle_raft *raft) {
+  send_round(raft, false);
 }
 
 /* Answered within an election timeout, over a stream that is open: what promoting a learner asks of every
@@ -162,5 +170,5 @@ void raft_receive_heartbeat_reply(struct coracle_raft *raft, const struct coracl
   }
   peer->last_contact_ms = raft->now_ms;
   raft_window_heartbeat_answered(raft, peer, reply->round);
-  if (reply->round > peer->round_answered) peer->round_answered = reply->round;
+  if (reply->round > peer->round_answered) raft_note_answer(raft, peer, reply->round);
 }

@@ -5,14 +5,17 @@
  * two are a majority, that request takes the place of the round: is_confirmed_by_request().
  *
  * Reads share: those that come while a round is under way wait for the next one, and those that come while a
- * follower's request is under way share its next one. */
+ * follower's request is under way share its next one.
+ *
+ * A round for reads wakes only the voters that made the last majority; the others are *spare*. If those do
+ * not confirm it within READ_REPEAT_MS, all are asked, as by each regular heartbeat, and the first to answer
+ * take their place. So a voter that stalls delays one round. Being spare changes nothing about whose answer
+ * counts. */
 #include "raft/core.h"
 
 #include <assert.h>
 
-enum {
-  READ_REPEAT_MS = 5
-}; /* datagrams get lost: a round that is not confirmed by then is followed by another */
+enum { READ_REPEAT_MS = 5 }; /* a round that is not confirmed by then is followed by one to all peers */
 
 static void add(struct coracle_raft *raft, uint64_t from, uint64_t number) {
   assert(raft->reads_n < sizeof raft->reads / sizeof raft->reads[0]);
@@ -45,6 +48,17 @@ static uint64_t confirmed_round(const struct coracle_raft *raft) {
     if (peer->voter) rounds[n++] = peer->id == raft->options.id ? raft->round : peer->round_answered;
   }
   return raft_majority_has(raft, rounds, n);
+}
+
+void raft_note_answer(struct coracle_raft *raft, struct raft_peer *peer, uint64_t round) {
+  assert(round > peer->round_answered);
+  const uint64_t confirmed_before = confirmed_round(raft);
+  peer->round_answered = round;
+  const uint64_t confirmed = confirmed_round(raft);
+  if (confirmed == confirmed_before) return;
+
+  for (size_t i = 0; i < raft->peers_n; i++)
+    raft->peers[i].is_spare = raft->peers[i].round_answered < confirmed;
 }
 
 /* Leadership began with all that was committed before in its log, but only an entry of its own term says how
@@ -125,7 +139,7 @@ void raft_advance_reads(struct coracle_raft *raft) {
   if (raft->role != CORACLE_RAFT_LEADER || raft->reads_n == 0) return;
   answer_confirmed(raft);
   if (any_waits(raft) && raft->read_round == 0 && knows_what_is_committed(raft)) {
-    raft_broadcast_heartbeat(raft);
+    raft_ask_majority(raft);
     answer_confirmed(raft); /* a sole voter needs nobody's answer */
   }
   if (raft->read_round == 0) raft->read_deadline_ms = NEVER;

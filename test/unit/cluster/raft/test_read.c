@@ -1,7 +1,7 @@
 /* Goal: a read sees whatever anybody had committed when it began, at leaders, followers and learners, however
- * old the answers are that arrive meanwhile; it costs one round of heartbeats, shared by all that wait; and
- * each has one outcome, also when the leader is lost. The invariants of raft_history.h, those of reads among
- * them, are checked at every step besides. */
+ * old the answers are that arrive meanwhile; it costs one round of heartbeats to a majority, shared by all
+ * that wait; and each has one outcome, also when the leader is lost. The invariants of raft_history.h, those
+ * of reads among them, are checked at every step besides. */
 #include "raft_cluster.h"
 #include "unit.h"
 
@@ -45,9 +45,9 @@ static void deliver_round(struct cluster *c, uint64_t from, uint64_t to) {
 TEST(one_round_of_heartbeats_confirms_a_read) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t read = begin_read(c, 1);
-  assert_int_equal(underway(c, CORACLE_RAFT_HEARTBEAT), 2); /* at once */
+  assert_int_equal(underway(c, CORACLE_RAFT_HEARTBEAT), 1); /* at once */
   assert_int_equal(outcome(c, read), READ_WAITING);
-  deliver_round(c, 1, 3);
+  deliver_round(c, 1, 2);
   assert_int_equal(index_of(c, read), status_of(c, 1)->commit_index);
   cluster_free(c);
 }
@@ -58,7 +58,7 @@ TEST(a_minority_confirms_nothing) {
   const uint64_t read = begin_read(c, 1);
   deliver_round(c, 1, 2);
   assert_int_equal(outcome(c, read), READ_WAITING);
-  deliver_round(c, 1, 5);
+  deliver_round(c, 1, 3);
   assert_int_equal(outcome(c, read), READ_READY);
   cluster_free(c);
 }
@@ -68,14 +68,71 @@ TEST(reads_share_the_next_round) {
   struct cluster *c = cluster_of(3, 1);
   uint64_t reads[10];
   for (size_t i = 0; i < 10; i++) reads[i] = begin_read(c, 1);
-  assert_int_equal(underway(c, CORACLE_RAFT_HEARTBEAT), 2);
+  assert_int_equal(underway(c, CORACLE_RAFT_HEARTBEAT), 1);
   deliver_round(c, 1, 2);
   assert_int_equal(outcome(c, reads[0]), READ_READY);
   for (size_t i = 1; i < 10; i++) assert_int_equal(outcome(c, reads[i]), READ_WAITING);
-  assert_int_equal(underway(c, CORACLE_RAFT_HEARTBEAT), 1 + 2);
+  assert_int_equal(underway(c, CORACLE_RAFT_HEARTBEAT), 1);
   deliver_round(c, 1, 2);
   for (size_t i = 1; i < 10; i++) assert_int_equal(outcome(c, reads[i]), READ_READY);
   assert_int_equal(cluster_reads_waiting(c), 0);
+  cluster_free(c);
+}
+
+/* Returns how many milliseconds a read at server 1 takes. */
+static uint64_t time_read(struct cluster *c) {
+  const uint64_t read = begin_read(c, 1), begun_ms = c->now_ms;
+  for (cluster_settle(c); outcome(c, read) == READ_WAITING; cluster_run(c, 1))
+    assert_true(c->now_ms < begun_ms + HEARTBEAT_MS);
+  assert_int_equal(outcome(c, read), READ_READY);
+  return c->now_ms - begun_ms;
+}
+
+TEST(a_silent_minority_delays_at_most_one_read) {
+  for (size_t voters = 3; voters <= 7; voters++) {
+    struct cluster *c = cluster_of(voters, 1);
+    for (uint64_t id = 2; id < 2 + (voters - 1) / 2; id++) cluster_block(c, id, 1, true);
+    assert_in_range(time_read(c), 1, 5);
+    for (int i = 0; i < 3 * HEARTBEAT_MS; i++, cluster_run(c, 1)) assert_int_equal(time_read(c), 0);
+    begin_read(c, 1);
+    assert_int_equal(underway(c, CORACLE_RAFT_HEARTBEAT), voters / 2);
+    cluster_free(c);
+  }
+}
+
+/* On long links, further rounds have left before the first answer comes. */
+TEST(the_first_to_answer_is_asked_next_even_if_it_answers_an_older_round) {
+  struct cluster *c = cluster_of(3, 1);
+  const uint64_t read = begin_read(c, 1);
+  for (int i = 0; i < 3; i++) {
+    c->now_ms += 5;
+    assert_int_equal(cluster_timeout(c, 1), 0);
+  }
+  deliver_round(c, 1, 3);
+  assert_int_equal(outcome(c, read), READ_READY);
+  while (c->datagrams.n > 0) cluster_drop_datagram(c, 0);
+  begin_read(c, 1);
+  assert_null(cluster_find(c, 1, 2, CORACLE_RAFT_HEARTBEAT));
+  assert_non_null(cluster_find(c, 1, 3, CORACLE_RAFT_HEARTBEAT));
+  cluster_free(c);
+}
+
+/* Rounds for reads put no regular heartbeat off, so the voter that they leave out never campaigns. */
+TEST(a_spare_voter_hears_its_leader_under_steady_reads) {
+  struct cluster *c = cluster_of(3, 1);
+  for (int i = 0; i < 3 * ELECTION_TIMEOUT_MS; i++, cluster_run(c, 1)) {
+    assert_int_equal(time_read(c), 0);
+    assert_true(status_of(c, 2)->hears_leader && status_of(c, 3)->hears_leader);
+  }
+  cluster_free(c);
+}
+
+TEST(removing_the_voter_that_is_asked_first_delays_at_most_one_read) {
+  struct cluster *c = cluster_of(3, 1);
+  assert_int_equal(cluster_remove_member(c, 1, 2), 0);
+  cluster_settle(c);
+  assert_true(time_read(c) <= 5);
+  assert_int_equal(time_read(c), 0);
   cluster_free(c);
 }
 
@@ -233,8 +290,8 @@ TEST(a_follower_asks_its_leader) {
   const uint64_t read = begin_read(c, 2);
   cluster_deliver(c, 2, 1, CORACLE_RAFT_READ_REQUEST);
   assert_null(cluster_find(c, 1, 2, CORACLE_RAFT_READ_REPLY)); /* not before a round */
+  deliver_round(c, 1, 2);
   deliver_round(c, 1, 3);
-  deliver_round(c, 1, 4);
   cluster_deliver(c, 1, 2, CORACLE_RAFT_READ_REPLY);
   assert_int_equal(index_of(c, read), status_of(c, 1)->commit_index);
   cluster_free(c);
@@ -406,7 +463,7 @@ TEST(requests_that_are_none_are_dropped) {
     request.read_request.request = i;
     assert_int_equal(cluster_receive(c, 1, &request), 0);
   }
-  assert_int_equal(underway(c, CORACLE_RAFT_HEARTBEAT), 3);
+  assert_int_equal(underway(c, CORACLE_RAFT_HEARTBEAT), 2);
   for (int round = 0; round < 2; round++) { /* the first is that of the first request */
     deliver_round(c, 1, 2);
     deliver_round(c, 1, 3);

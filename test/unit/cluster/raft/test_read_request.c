@@ -82,11 +82,11 @@ static void check_read_behind_successor(struct cluster *c, uint64_t follower) {
 
 /* ---- The messages of a read ---- */
 
-/* A round adds a heartbeat and its answer for each other member. */
+/* A round adds a heartbeat and its answer for each other voter of a majority. */
 TEST(a_read_takes_one_round_trip_up_to_three_voters) {
   for (size_t voters = 2; voters <= 5; voters++) {
     struct cluster *c = cluster_of(voters, 1);
-    assert_int_equal(messages_of_read(c, 2), voters <= 3 ? 2 : 2 + 2 * (voters - 1));
+    assert_int_equal(messages_of_read(c, 2), voters <= 3 ? 2 : 2 + 2 * (voters / 2));
     cluster_free(c);
   }
 }
@@ -95,7 +95,7 @@ TEST(a_standby_takes_a_round_unless_the_leader_is_the_sole_voter) {
   for (size_t voters = 1; voters <= 3; voters++) {
     struct cluster *c = cluster_of(voters, 1);
     const uint64_t standby = add_standby(c);
-    assert_int_equal(messages_of_read(c, standby), voters == 1 ? 2 : 2 + 2 * voters);
+    assert_int_equal(messages_of_read(c, standby), 2 + 2 * (voters / 2));
     if (voters > 1) assert_int_equal(messages_of_read(c, 2), 2);
     cluster_free(c);
   }
@@ -150,7 +150,7 @@ TEST(four_voters_count_before_the_promotion_of_the_fourth_is_committed) {
   coracle_raft_set_standbys(cluster_server(c, 1)->raft, NULL, 0);
   cluster_run(c, 2 * HEARTBEAT_MS);
   assert_true(cluster_is_voter(c, 1, fourth) && !status_of(c, 1)->configuration_committed);
-  assert_int_equal(messages_of_read(c, 2), 2 + 2 * 3);
+  assert_int_equal(messages_of_read(c, 2), 2 + 2 * 2);
   cluster_free(c);
 }
 
