@@ -137,7 +137,10 @@ void raft_advance_commit(struct coracle_raft *raft) {
   }
   raft_commit_to(raft, index);
   raft->leader_commit = index;
-  if (raft->commit_notice_ms == NEVER) raft->commit_notice_ms = raft->now_ms + COMMIT_NOTICE_MS;
+  const bool has_followers =
+      raft->peers_n > 1 || raft_self(raft) == NULL; /* otherwise it would wake in vain */
+  if (has_followers && raft->commit_notice_ms == NEVER)
+    raft->commit_notice_ms = raft->now_ms + COMMIT_NOTICE_MS;
 }
 
 void raft_link_changed(struct coracle_raft *raft, uint64_t id, bool up, bool checked) {

@@ -424,3 +424,14 @@ TEST(no_acknowledgement_leaves_before_the_disk_is_done) {
   assert_int_equal(status_of(c, 1)->commit_index, last);
   cluster_free(c);
 }
+
+TEST(a_leader_without_followers_does_not_wake_to_announce_a_commit) {
+  struct cluster *c = cluster_of(1, 1);
+  const uint64_t commit_index = status_of(c, 1)->commit_index, wakeup_ms = cluster_server(c, 1)->wakeup_ms;
+  assert_true(wakeup_ms > c->now_ms + 2);
+  assert_int_equal(cluster_propose(c, 1, 1), 0);
+  cluster_sync(c, 1);
+  assert_int_equal(status_of(c, 1)->commit_index, commit_index + 1);
+  assert_int_equal(cluster_server(c, 1)->wakeup_ms, wakeup_ms);
+  cluster_free(c);
+}

@@ -229,6 +229,7 @@ TEST(lost_members_are_asked_for) {
   write_rounds(w, 5, 20, &number);
   const int leader = world_leader(w), follower = (leader + 1) % 3, other = (leader + 2) % 3;
   WORLD_UNTIL(w, status_of(w, follower).first_index > 20, 2000);
+  world_run(w, HEARTBEAT_MS); /* for the snapshot to reach the disk */
   world_kill(w, follower);
   WORLD_CHECK(w, world_lose_members(w, follower));
   world_start(w, follower);

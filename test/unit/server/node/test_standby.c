@@ -74,6 +74,7 @@ TEST(it_fills_no_vacancy) {
     world_run(w, 2000);
 
     write_some(w, 60); /* after this restart, only snapshots say who is a standby */
+    world_run(w, 100); /* for the snapshots to reach the disks */
     for (int i = 0; i <= STANDBY; i++) world_kill(w, i);
     world_start_all(w);
     WORLD_UNTIL(w, world_leader(w) >= 0, FORM_MS);
