@@ -371,8 +371,6 @@ void shell_close(struct shell *, int status);
 /* Tells the node what happened, and fills in the event's times. Never called while effects are carried out:
  * an effect that has consequences notes them, and the turn tells them afterwards. */
 void shell_step(struct shell *, struct node_event);
-/* Gives out the loop's read buffer, as a uv_alloc_cb. */
-void shell_allocate(uv_handle_t *, size_t suggested, uv_buf_t *);
 
 /* ---- certificate.c: what clients see of this node ---- */
 

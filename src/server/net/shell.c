@@ -37,12 +37,6 @@ void shell_step(struct shell *shell, struct node_event event) {
   shell->steps++;
 }
 
-void shell_allocate(uv_handle_t *handle, size_t suggested, uv_buf_t *buffer) {
-  struct shell *shell = handle->loop->data;
-  (void)suggested;
-  *buffer = uv_buf_init(shell->read_buffer, sizeof shell->read_buffer);
-}
-
 /* ---- The disk ---- */
 
 static void on_sample(uv_timer_t *timer) {

@@ -45,12 +45,12 @@ struct stream {
   struct list_link link;           /* in shell->streams, or in shell->closing when FLUSHING or LINGERING */
   struct list_link drained_link;   /* in shell->drained, OPEN only */
   enum stream_state state;
-  bool refused;                    /* nobody listens where it was to be connected to */
-  bool paused;                     /* NODE_PAUSE */
-  bool ended;                      /* the peer has closed its side */
-  bool is_new;                     /* nothing was read yet, so it may be TLS */
-  struct tls *tls;                 /* owned; NULL: it speaks no TLS */
-  struct bytes unread;             /* of its handshake, while that waits */
+  bool refused;          /* nobody listens where it was to be connected to */
+  bool paused;           /* NODE_PAUSE */
+  bool ended;            /* the peer has closed its side */
+  bool is_new;           /* nothing was read yet, so it may be TLS */
+  struct tls *tls;       /* owned; NULL: it speaks no TLS */
+  struct bytes unread;   /* of its handshake, while that waits */
   struct bytes gathered; /* small writes behind a queued one, which would each take 200 bytes more */
   struct list_link handshake_link; /* in shell->handshakes, OPEN only */
   uint64_t read_turn;              /* shell->turns when it was last read */
@@ -340,11 +340,12 @@ static void receive(struct stream *stream, const char *data, size_t n) {
 static void allocate(uv_handle_t *handle, size_t suggested, uv_buf_t *buffer) {
   struct stream *stream = handle->data;
   struct shell *shell = stream->shell;
+  (void)suggested;
   const bool is_over = shell->stepped && node_turn_units(shell->node) >= NODE_TURN_UNITS;
   if (is_over && stream->read_turn == shell->turns)
     *buffer = uv_buf_init(NULL, 0); /* on_read() gets UV_ENOBUFS */
   else
-    shell_allocate(handle, suggested, buffer);
+    *buffer = uv_buf_init(shell->read_buffer, sizeof shell->read_buffer);
   /* Thousands of connections may wait to shake hands, so each keeps little. */
   const bool may_wait = stream->is_new || (stream->tls != NULL && tls_state(stream->tls) == TLS_SHAKES_HANDS);
   if (may_wait && certificate_identity(shell) != NULL && buffer->len > FIRST_READ_BYTES)

@@ -13,16 +13,16 @@
 /* ---- The own socket ---- */
 
 /* Any host that reaches a socket can flood it with forged datagrams. A heartbeat among them must neither find
- * the socket full, nor wait for many turns. So the system keeps as many as it allows, and a turn takes more
- * of them than the 32 that libuv hands out before it looks at the other sockets. But there is a limit: a
+ * the socket full, nor wait for many turns. So the system keeps as many as it allows, and a turn takes many
+ * of them before it looks at the other sockets. But there is a limit: a
  * flood delays nothing else for long. */
 enum {
   KEPT_BYTES_MAX = 4 * 1024 * 1024, /* by the system, which counts at least 768 for each */
   TURN_DATAGRAMS_MAX = 512,         /* a forged one takes two or three microseconds */
-  LIBUV_DATAGRAMS = 32,
+  BATCH_DATAGRAMS = 32,
   SLOT_BYTES = 2048, /* a datagram that is longer is cut off, and still too long */
 };
-_Static_assert(LIBUV_DATAGRAMS *SLOT_BYTES <= READ_BUFFER_BYTES, "the read buffer must hold a full batch");
+_Static_assert(BATCH_DATAGRAMS *SLOT_BYTES <= READ_BUFFER_BYTES, "the read buffer must hold a full batch");
 
 static void keep_many(uv_udp_t *udp) {
   int bytes = KEPT_BYTES_MAX;
@@ -44,34 +44,39 @@ static void take(struct shell *shell, const struct sockaddr *from, const char *d
                     });
 }
 
-/* Takes what waits in the socket, as far as this turn may take more. */
-static void take_waiting(struct shell *shell, int fd) {
-  struct sockaddr_storage from[LIBUV_DATAGRAMS];
-  struct iovec slots[LIBUV_DATAGRAMS];
-  struct mmsghdr messages[LIBUV_DATAGRAMS] = {0};
-  int n = LIBUV_DATAGRAMS;
-  while (n == LIBUV_DATAGRAMS && shell->udp_taken < TURN_DATAGRAMS_MAX) {
-    for (int i = 0; i < LIBUV_DATAGRAMS; i++) {
+/* libuv would read until the socket reports that it is empty, which takes a second system call for each
+ * heartbeat. Without a buffer it only says that the socket is readable. */
+static void give_no_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *buffer) {
+  (void)handle;
+  (void)suggested;
+  *buffer = uv_buf_init(NULL, 0);
+}
+
+/* Takes one batch, and further ones as far as this turn may. An error of one datagram is a lost datagram. */
+static void on_readable(uv_udp_t *udp, ssize_t status, const uv_buf_t *buffer, const struct sockaddr *none,
+                        unsigned flags) {
+  struct shell *shell = udp->loop->data;
+  struct sockaddr_storage from[BATCH_DATAGRAMS];
+  struct iovec slots[BATCH_DATAGRAMS];
+  struct mmsghdr messages[BATCH_DATAGRAMS];
+  uv_os_fd_t fd;
+  int n;
+  (void)buffer;
+  (void)none;
+  (void)flags;
+  if (status != UV_ENOBUFS || uv_fileno((const uv_handle_t *)udp, &fd) != 0) return;
+
+  do {
+    for (int i = 0; i < BATCH_DATAGRAMS; i++) {
       slots[i] =
           (struct iovec){.iov_base = shell->read_buffer + (size_t)i * SLOT_BYTES, .iov_len = SLOT_BYTES};
       messages[i].msg_hdr = (struct msghdr){
           .msg_name = &from[i], .msg_namelen = sizeof from[i], .msg_iov = &slots[i], .msg_iovlen = 1};
     }
-    n = recvmmsg(fd, messages, LIBUV_DATAGRAMS, MSG_DONTWAIT, NULL);
+    n = recvmmsg(fd, messages, BATCH_DATAGRAMS, MSG_DONTWAIT, NULL);
     for (int i = 0; i < n; i++)
       take(shell, (const struct sockaddr *)&from[i], slots[i].iov_base, messages[i].msg_len);
-  }
-}
-
-static void on_datagram(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const struct sockaddr *from,
-                        unsigned flags) {
-  struct shell *shell = udp->loop->data;
-  uv_os_fd_t fd;
-  (void)flags;
-  if (n < 0 || from == NULL) return; /* an error of one datagram is a lost datagram */
-  take(shell, from, buffer->base, (size_t)n);
-  if (shell->udp_taken % LIBUV_DATAGRAMS == 0 && uv_fileno((const uv_handle_t *)udp, &fd) == 0)
-    take_waiting(shell, fd);
+  } while (n == BATCH_DATAGRAMS && shell->udp_taken < TURN_DATAGRAMS_MAX);
 }
 
 /* Without flags libuv does not set SO_REUSEADDR, with which Linux lets two processes bind one UDP port. It
@@ -116,7 +121,7 @@ int udp_open(struct shell *shell, const struct address *election, bool election_
   }
   if (error != 0) return error;
   keep_many(&shell->udp);
-  return uv_udp_recv_start(&shell->udp, shell_allocate, on_datagram);
+  return uv_udp_recv_start(&shell->udp, give_no_buffer, on_readable);
 }
 
 struct address udp_address(const struct shell *shell) {
@@ -156,7 +161,7 @@ void udp_bind_election(struct shell *shell) {
   }
   if (!shell->election_held) error = bind_exclusively(shell->election_socket, &shell->election);
   if (error == 0) keep_many(shell->election_socket);
-  if (error == 0) error = uv_udp_recv_start(shell->election_socket, shell_allocate, on_datagram);
+  if (error == 0) error = uv_udp_recv_start(shell->election_socket, give_no_buffer, on_readable);
   shell->election_held = error == 0;
   shell->bind_report = error == 0 ? BIND_BOUND : BIND_TAKEN;
 
