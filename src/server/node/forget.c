@@ -47,6 +47,7 @@ bool forget_step(struct node *node) {
   if (f->deleting > f->done && storage_has(&node->storage, f->sequence)) f->done = f->deleting;
   if (f->done > f->logged) {
     f->logged = f->done;
+    node->view_is_shared = false;
     outbox_log(&node->outbox, NODE_LOG_INFO,
                "forget: this node has deleted its log, snapshots and history from before revision %" PRIu64,
                f->done);
