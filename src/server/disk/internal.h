@@ -264,7 +264,7 @@ struct log {
   char name[FILES_NAME_BYTES_MAX];
   struct segment_header header;
   uint64_t end;            /* offset of the next frame */
-  uint64_t zeroed;         /* something was written up to here, if only zeros */
+  uint64_t zeroed;         /* zeros were written ahead up to here; large frames may end beyond it */
   uint64_t chain;          /* header checksum of the frame before */
   uint64_t dirty_bytes;    /* from `end` on may not be zero: a write found no room */
   uint64_t appended_bytes; /* of all frames that this process has written */

@@ -420,7 +420,7 @@ static int begin_segment(struct log *log, uint64_t frame, struct disk_fault *fau
 
 /* ---- Appending ---- */
 
-enum { ZEROS_AHEAD_BYTES = 256 * 1024 };
+enum { ZEROS_AHEAD_BYTES = 256 * 1024, LARGE_FRAME_BYTES = ZEROS_AHEAD_BYTES / 4 };
 
 static int write_zeros(struct log *log, uint64_t offset, size_t n, struct disk_fault *fault) {
   uint8_t *zeros = memory_zalloc(n);
@@ -503,9 +503,10 @@ static int append_frame(struct log *log, const void *records, size_t n, struct d
 
   /* A sync takes longer where the file system has to note that a part of a file was written for the first
    * time. So the first frame that gets there brings zeros for those after it. They go first: a frame that
-   * finds no room is never whole. */
+   * finds no room is never whole. A large frame brings none: a few more like it would use them up, so a bulk
+   * write would reach the disk twice. */
   const uint64_t end = log->end + bytes, left = log->header.bytes - end;
-  if (end > log->zeroed && left > 0) {
+  if (end > log->zeroed && left > 0 && bytes < LARGE_FRAME_BYTES) {
     const size_t zeros_n = (size_t)(left < ZEROS_AHEAD_BYTES ? left : ZEROS_AHEAD_BYTES);
     error = write_zeros(log, end, zeros_n, fault);
     if (error != 0) return error;
