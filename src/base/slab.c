@@ -469,6 +469,14 @@ void slab_allow_draining(void) {
   allocator.allows_draining = true;
 }
 
+/* Has the bit of each draining slab, and may have more. Slabs share a bit only if they are 16 GiB apart. */
+enum { DRAINED_BITS = 64 * 1024 };
+static uint8_t drained[SLAB_POOLS][DRAINED_BITS / 8];
+
+static size_t drained_bit(const void *address) {
+  return (uintptr_t)address / SLAB_BYTES % DRAINED_BITS;
+}
+
 /* Drains slabs, the sparsest first, for as long as their objects fit into the free slots of the others. The
  * objects of the last one may overflow into a new slab, since that is resident only as far as it is used. */
 static void drain_size_class(enum slab_pool pool, struct size_class *size_class, uint64_t *reserve_bytes) {
@@ -487,6 +495,7 @@ static void drain_size_class(enum slab_pool pool, struct size_class *size_class,
       spare_bytes -= bytes - overflow;
       size_class->growth_bytes += overflow;
       slab->is_draining = true;
+      drained[pool][drained_bit(slab) / 8] |= (uint8_t)(1u << drained_bit(slab) % 8);
       slab_list_remove(&size_class->with_free_slots, slab);
       slab_list_push(&size_class->draining, slab);
       if (slab->used_n == 0) discard_empty_slab(pool, size_class, slab);
@@ -526,11 +535,17 @@ bool slab_drain_sparse(enum slab_pool pool, uint64_t reserve_bytes, bool is_urge
   const uint64_t tolerated_bytes = TOLERATED_BYTES + allocator.used_bytes[pool] / TOLERATED_SHARE;
   if (free_bytes <= tolerated_bytes / (is_urgent ? URGENT_DIVISOR : 1)) return false;
   if (pool == SLAB_DOCUMENTS) release_unused_huge_memory();
+  memset(drained[pool], 0, sizeof drained[pool]);
   for (size_t i = 0; i < SIZE_CLASSES; i++) {
     drain_size_class(pool, &classes[i], &reserve_bytes);
     is_draining = is_draining || classes[i].draining != NULL;
   }
   return is_draining;
+}
+
+bool slab_may_move(const struct slab_mover *mover, const void *object) {
+  const size_t bit = drained_bit(object);
+  return mover->moves_all || IS_SANITIZED || (drained[SLAB_DOCUMENTS][bit / 8] >> bit % 8 & 1) != 0;
 }
 
 bool slab_should_move(const struct slab_mover *mover, const void *object, size_t bytes) {

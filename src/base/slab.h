@@ -61,6 +61,8 @@ struct slab_mover {
   bool moves_all; /* for tests: objects move even if their slab is not draining */
   uint64_t moved; /* number of copies that it has made */
 };
+/* A quick test that needs no size, and reads no slab. If it fails, so does slab_should_move(). */
+bool slab_may_move(const struct slab_mover *, const void *object);
 bool slab_should_move(const struct slab_mover *, const void *object, size_t bytes);
 /* Returns a copy. The caller frees the original when nothing points to it any more. */
 __attribute__((returns_nonnull)) void *slab_copy(struct slab_mover *, const void *object, size_t bytes);

@@ -12,8 +12,9 @@ commands. PostgreSQL's are postgres.js, psycopg 3 and psql. Where one side uses 
 - "Large" is --size rows, and "small" a tenth. For the calls on one document, "large" is a document with 100 times as
   many array elements.
 - The figure is processor time: the client's, and that of all the server's threads or processes until they are idle
-  again. PostgreSQL runs without parallel workers, and its VACUUM is not counted. A backend that has ended is counted
-  in steps of 10 ms, which makes the small rows of commands rough.
+  again. PostgreSQL runs without parallel workers. Its VACUUM is not counted, and neither is the defragmenting that a
+  node begins half a second after a large change. A backend that has ended is counted in steps of 10 ms, which makes
+  the small rows of commands rough.
 - With --replicated, three nodes run beside PostgreSQL with two standbys, of which any one is synchronous. All servers
   are counted. The clients ask the leader and the primary. PostgreSQL's reads are not linearizable, so a last table
   gives the servers' time for small reads with `consistency=stale` too.

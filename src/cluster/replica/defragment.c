@@ -9,6 +9,8 @@
 
 enum {
   LOOK_MS = 100,
+  CALM_MS = 500,               /* a change is under way if the free bytes grow within this time ... */
+  GROWTH_SHARE = 16,           /* ... by this share, which even an endless one does only for eight seconds */
   FUTILE_PASS_PAUSE_MS = 5000, /* slow clients may hold the last records of the draining slabs */
   RESERVE_BYTES_MIN = 1024 * 1024,
   RESERVE_BYTES_MAX = 16 * 1024 * 1024,
@@ -23,16 +25,29 @@ static bool must_wait(const struct replica *r) {
          r->snapshots.retired_stores.n > 0 || (!is_starting && store_count_index_builds(r->store) > 0);
 }
 
+/* A pass during a large change would move documents that are about to go, and another would have to follow.
+ */
+static bool awaits_end_of_change(struct replica *r) {
+  struct defragmenter *d = &r->defragmenter;
+  const uint64_t free_bytes = slab_resident_free_bytes();
+  const bool has_grown = free_bytes > d->free_bytes + d->free_bytes / GROWTH_SHARE;
+  if (has_grown) d->calm_ms = r->now_ms + CALM_MS;
+  if (has_grown || free_bytes < d->free_bytes) d->free_bytes = free_bytes;
+  return r->now_ms < d->calm_ms && !r->limits.is_short;
+}
+
 size_t defragment_step(struct replica *r, size_t operations) {
   struct defragmenter *d = &r->defragmenter;
   const uint64_t reserve_bytes =
       smaller_of(RESERVE_BYTES_MIN + store_account(r->store)->left[MEMORY_FOR_BUILDS] / RESERVE_SHARE,
                  RESERVE_BYTES_MAX);
   if (!d->is_running && r->now_ms >= d->next_look_ms) {
-    *d = (struct defragmenter){.next_look_ms = r->now_ms + LOOK_MS};
+    d->next_look_ms = r->now_ms + LOOK_MS;
+    d->mover.moved = d->kept_bytes = 0;
     /* Entries do not move, but newer ones soon replace them. */
     slab_drain_sparse(SLAB_LOG, reserve_bytes, r->limits.is_short);
-    d->is_running = !must_wait(r) && slab_drain_sparse(SLAB_DOCUMENTS, reserve_bytes, r->limits.is_short);
+    d->is_running = !awaits_end_of_change(r) && !must_wait(r) &&
+                    slab_drain_sparse(SLAB_DOCUMENTS, reserve_bytes, r->limits.is_short);
   }
   d->has_work = d->is_running && !must_wait(r);
   if (!d->has_work) return 0;

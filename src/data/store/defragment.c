@@ -1,7 +1,7 @@
 /* One pass over the trees of a store. defragment.h has the rules. */
 #include "store/internal.h"
 
-enum { INDEX_PARTS = INDEX_TREES + 1 }; /* the last is the table of numbers */
+enum { RECORD_TREES = 4, INDEX_PARTS = INDEX_TREES + 1 }; /* an index's last part is the table of numbers */
 
 struct step {
   struct store *store;
@@ -26,9 +26,9 @@ static struct store_record *move_record(const struct step *step, struct record_t
   if (!is_document && store_is_busy(store) && record_tree_find(tree, collection, id) != old) return old;
 
   struct store_record *copy = record_copy_to_move(old, step->mover);
-  if (is_document) unique_indexes_move(store, old, copy != NULL ? copy : old, step->mover);
   if (copy == NULL) return old;
   if (is_document) {
+    unique_indexes_move(store, old, copy, step->mover);
     declared_indexes_move(&store->indexes, old, copy);
     searches_apply_write(store, old, copy);
     table_replace(&store->table, table_hash(&store->table, collection, id), old, copy);
@@ -41,13 +41,14 @@ static struct store_record *move_record(const struct step *step, struct record_t
 
 enum { RECORDS_MAX = 64 }; /* that are visited together */
 
-/* Each document's claims are looked up, even if it stays. */
-static void prefetch_claims(const struct store *store, struct store_record *const records[], size_t n) {
+/* Lets the cache misses overlap that moving these documents has in the hash tables. */
+static void prefetch_entries(const struct store *store, struct store_record *const records[], size_t n) {
   const struct slice collection = store_record_collection(records[0]);
-  if (!store_has_unique_index(store, collection)) return;
   uint64_t hashes[RECORDS_MAX];
-  for (size_t i = 0; i < n; i++)
+  for (size_t i = 0; i < n; i++) {
     hashes[i] = table_hash(&store->table, collection, store_record_id(records[i]));
+    table_prefetch(&store->table, hashes[i]);
+  }
   unique_indexes_prefetch(store, collection, hashes, n);
 }
 
@@ -64,17 +65,20 @@ static bool move_next_records(const struct step *step, struct record_tree *tree)
   cursor->id.n = 0;
   if (n == 0) return false;
 
+  /* Only the records of draining slabs are read, and the last one, whose key the cursor needs. */
   struct store_record *records[RECORDS_MAX]; /* a copy, since the leaf may move */
+  size_t records_n = 0;
   for (size_t i = 0; i < n; i++) {
-    records[i] = leaf[i];
-    __builtin_prefetch(records[i]);
+    if (i + 1 < n && !slab_may_move(step->mover, leaf[i])) continue;
+    records[records_n++] = leaf[i];
+    __builtin_prefetch(leaf[i]);
   }
-  if (tree == &step->store->index) prefetch_claims(step->store, records, n);
+  if (tree == &step->store->index && records_n > 1) prefetch_entries(step->store, records, records_n);
   record_tree_move_path(tree, records[0], step->mover);
   const struct store_record *last;
   size_t visited = 0;
   do last = move_record(step, tree, records[visited++]);
-  while (visited < n && !is_over(step));
+  while (visited < records_n && !is_over(step));
   bytes_append_slice(&cursor->collection, store_record_collection(last));
   bytes_append_slice(&cursor->id, store_record_id(last));
   step->store->indexes.work += 1 + visited / VISITS_PER_OPERATION;
@@ -101,13 +105,22 @@ static bool move_next_index_leaf(const struct step *step, size_t part) {
   return true;
 }
 
-struct defragment_result store_defragment_step(struct store *store, struct slab_mover *mover,
-                                               size_t operations, uint64_t kept_bytes_max) {
-  enum { RECORD_TREES = 4 };
+/* Continues with the part of the store that the cursor names. Returns false at the end of that part. */
+static bool move_next(const struct step *step) {
+  struct store *store = step->store;
   struct record_tree *trees[RECORD_TREES] = {&store->index, &store->collections, &store->expiring.entries,
                                              &store->indexes.numeric_ids};
   struct defragment_cursor *cursor = &store->defragmented;
-  const size_t trees_n = RECORD_TREES + INDEX_PARTS * store->indexes.n;
+  if (cursor->tree < RECORD_TREES) return move_next_records(step, trees[cursor->tree]);
+  const size_t part = cursor->tree - RECORD_TREES, index_parts_n = INDEX_PARTS * store->indexes.n;
+  if (part < index_parts_n) return move_next_index_leaf(step, part);
+  return unique_index_move_next_claims(store, part - index_parts_n, &cursor->rank, step->mover);
+}
+
+struct defragment_result store_defragment_step(struct store *store, struct slab_mover *mover,
+                                               size_t operations, uint64_t kept_bytes_max) {
+  struct defragment_cursor *cursor = &store->defragmented;
+  const size_t trees_n = RECORD_TREES + INDEX_PARTS * store->indexes.n + store->unique.n;
   const uint64_t bytes_before = memory_allocated_bytes(store);
   const struct step step = {store, mover, store->indexes.work + operations, bytes_before + kept_bytes_max};
   /* The next entry finds the documents that were scanned or staged for it by their addresses. */
@@ -115,9 +128,7 @@ struct defragment_result store_defragment_step(struct store *store, struct slab_
 
   declared_indexes_unshare(&store->indexes);
   while (cursor->tree < trees_n && !is_over(&step)) {
-    if (cursor->tree < RECORD_TREES ? move_next_records(&step, trees[cursor->tree])
-                                    : move_next_index_leaf(&step, cursor->tree - RECORD_TREES))
-      continue;
+    if (move_next(&step)) continue;
     cursor->tree++;
     cursor->rank = 0;
   }

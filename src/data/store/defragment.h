@@ -1,8 +1,9 @@
 /* Moves a store's objects out of draining slabs (base/slab.h), so that these can be released.
  *
- * A *pass* visits every record, tree node and claim of a unique index, in steps. A document moves as if it
- * were replaced by an equal record: all that has its address gets the copy in the same step. Field trees have
- * only its number. Its revision and the state hash stay the same, so each node does this for itself.
+ * A *pass* visits every tree node, and the records and claims of draining slabs, in steps. A document moves
+ * as if it were replaced by an equal record: all that has its address gets the copy in the same step. Field
+ * trees have only its number. Its revision and the state hash stay the same, so each node does this for
+ * itself.
  *
  * Views and references keep the old record, as after a write. So a move frees nothing until the views of its
  * time are gone, and the caller must bound the memory that they keep. Skipping shared records instead would

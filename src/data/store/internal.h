@@ -378,6 +378,9 @@ uint64_t unique_indexes_growth_bytes(const struct store *, const struct store_re
  * themselves out of draining slabs. */
 void unique_indexes_move(struct store *, const struct store_record *old, const struct store_record *record,
                          struct slab_mover *);
+/* Moves some claims of unique index i whose documents have stayed. `*position` begins at 0. Returns false at
+ * the end of the index. */
+bool unique_index_move_next_claims(struct store *, size_t i, uint64_t *position, struct slab_mover *);
 
 /* STORE_CREATED if a check begins, or else STORE_EXISTS or STORE_FULL. */
 enum store_outcome store_declare_unique(struct store *, const struct command *, uint64_t revision);
@@ -577,7 +580,7 @@ uint64_t copies_allowance_bytes(const struct store *);
 
 /* How far a pass has come. All zero: at its beginning. */
 struct defragment_cursor {
-  size_t tree; /* the trees of records come first, and then the trees and table of each index */
+  size_t tree; /* the trees of records, then the trees and table of each index, then each unique index */
   struct bytes collection, id; /* in a tree of records: the last one that was passed; owned */
   uint64_t rank;               /* in a tree of an index: the next entry; in its table: the next number */
 };

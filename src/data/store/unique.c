@@ -476,6 +476,28 @@ void unique_indexes_move(struct store *store, const struct store_record *old,
   }
 }
 
+bool unique_index_move_next_claims(struct store *store, size_t i, uint64_t *position,
+                                   struct slab_mover *mover) {
+  enum { SLOTS = 128 };
+  const size_t part_number = (size_t)(*position >> 32), first = (uint32_t)*position;
+  if (part_number >= TABLE_PARTS) return false;
+  const struct hash_table *part = &store->unique.all[i].table->parts[part_number];
+
+  /* A move replaces items, and leaves all entries in their slots. */
+  const size_t end = (size_t)smaller_of(first + SLOTS, part->capacity);
+  for (size_t slot = first; slot < end; slot++) {
+    const struct table_entry *entry = hash_table_at(part, slot, HASH_LAYOUT(struct table_entry));
+    const struct claim *claim = entry != NULL ? entry->item : NULL;
+    if (claim == NULL || !slab_may_move(mover, claim)) continue;
+    unique_indexes_move(store, claim->document, claim->document, mover);
+    *position = (uint64_t)part_number << 32 | (slot + 1);
+    return true;
+  }
+  *position = end < part->capacity ? *position + SLOTS : (uint64_t)(part_number + 1) << 32;
+  store->indexes.work += end > first;
+  return true;
+}
+
 /* ---- The list of unique indexes, and their part of the state hash ---- */
 
 static void write_index(const struct unique_index *u, struct bytes *out) {

@@ -114,6 +114,28 @@ TEST(memory_goes_back_although_some_list_is_always_running) {
   scene_free(s);
 }
 
+TEST(nothing_moves_until_a_large_delete_has_ended) {
+  struct scene *s = thinned_scene();
+  struct replica *r = s->replicas[1];
+  for (int i = 0; i < DOCUMENTS; i++)
+    if (i % KEPT_EVERY != 0) write_note(s, i, i);
+  replica_discard_log(r);
+  pass_time(s, 2000);
+
+  const uint64_t moved = replica_moved_count(r);
+  for (int i = 0; i < DOCUMENTS; i++) {
+    if (i % KEPT_EVERY != 0) assert_int_equal(delete_note(s, i), STORE_DELETED);
+    if (i % 20 == 0) pass_time(s, 1);
+  }
+  assert_int_equal(replica_moved_count(r), moved);
+  for (int turns = 0; !is_given_back(); turns++) {
+    assert_true(turns < TURNS_MAX);
+    pass_time(s, 1);
+  }
+  assert_indexes_are_right(s);
+  scene_free(s);
+}
+
 TEST(a_view_that_stays_costs_only_the_reserve) {
   struct scene *s = thinned_scene();
   struct store_view *view = store_view_take_documents(replica_store(s->replicas[1]));
