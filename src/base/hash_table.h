@@ -100,7 +100,7 @@ static inline void *hash_table_at(const struct hash_table *t, size_t i, struct h
 
 /* Begins to load the slot that a search for this hash reads first. */
 static inline void hash_table_prefetch(const struct hash_table *t, uint64_t hash, struct hash_layout l) {
-  if (t->n > 0) __builtin_prefetch(hash_slot_first(t, hash_tag(hash, l), l));
+  if (t->n > 0) memory_prefetch(hash_slot_first(t, hash_tag(hash, l), l));
 }
 
 /* ---- Changing ---- */

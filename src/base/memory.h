@@ -13,6 +13,13 @@
 /* Prints "out of memory" on stderr and exits with status 1. */
 _Noreturn void memory_exhausted(void);
 
+/* Begins to load a cache line. Use this where a function may do nothing else: GCC 12 takes such a function
+ * for one without effect, and removes its calls. The empty statement counts as an effect. */
+static inline void memory_prefetch(const void *address) {
+  __builtin_prefetch(address);
+  __asm__ volatile("");
+}
+
 /* The results are never NULL. The caller owns them and releases them with free(). */
 __attribute__((malloc, returns_nonnull)) void *memory_alloc(size_t bytes);  /* uninitialised */
 __attribute__((malloc, returns_nonnull)) void *memory_zalloc(size_t bytes); /* zero-filled */

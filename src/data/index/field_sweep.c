@@ -116,9 +116,8 @@ static size_t sweep_leaf(struct field_tree *tree, struct field_node **reference,
 
 static void prefetch_numbers(struct field_leaf *leaf) {
   const char *end = (const char *)leaf + leaf->bytes;
-  for (const char *at = (const char *)numbers_of(leaf); at < end; at += CACHE_LINE_BYTES)
-    __builtin_prefetch(at);
-  __builtin_prefetch(end - 1);
+  for (const char *at = (const char *)numbers_of(leaf); at < end; at += CACHE_LINE_BYTES) memory_prefetch(at);
+  memory_prefetch(end - 1);
 }
 
 /* Returns a bit for each leaf of the node that has an entry to remove. */

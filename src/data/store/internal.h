@@ -348,7 +348,7 @@ struct unique_change {
 /* A pass over changes fetches the old record of the one that is so far ahead. */
 enum { CHANGES_AHEAD = 16 };
 static inline void changes_prefetch(const struct unique_change *changes, size_t i, size_t n) {
-  if (i + CHANGES_AHEAD < n) __builtin_prefetch(changes[i + CHANGES_AHEAD].old);
+  if (i + CHANGES_AHEAD < n) memory_prefetch(changes[i + CHANGES_AHEAD].old);
 }
 /* Speeds up the changes that follow soon, of the documents with these table_hash() values. */
 void unique_indexes_prefetch(const struct store *, struct slice collection, const uint64_t hashes[],
