@@ -28,7 +28,7 @@ Expiry = Union[int, Literal["keep"], None]
 Timestamps = Union[Literal["keep"], None]
 
 _is_plain_segment = re.compile(r"[-\w][-.\w]*", re.ASCII).fullmatch
-_ESCAPES = [quote(chr(code), safe="") for code in range(128)]
+_ESCAPES = [quote(bytes([code]), safe="") for code in range(256)]
 
 
 def _wrong(what: str, value: object, takes: str) -> TypeError:
@@ -58,12 +58,12 @@ def _collection_name(collection: Any) -> str:
 def _segment(name: object) -> str:
     if type(name) is int:
         return str(name)
-    return name if type(name) is str and _is_plain_segment(name) else quote(_name(name), safe="")
+    return name if type(name) is str and _is_plain_segment(name) else _escaped(_name(name))
 
 
 def _escaped(text: str) -> str:
     """Like quote(), which is slow to start."""
-    return text.translate(_ESCAPES) if text.isascii() else quote(text, safe="")
+    return text.encode().decode("latin-1").translate(_ESCAPES)
 
 
 def _count(what: str, value: object, word: str = "") -> int:

@@ -35,7 +35,7 @@ class _Attempts:
     def number(self, request: _Request) -> None:
         """Prepares the write's next attempt."""
         line = request.headers.get("prefer", "")
-        if not _ATTEMPT.search(line):
+        if not (line and _ATTEMPT.search(line)):
             if not request.may_repeat or _takes_effect_once(request):
                 return
             start = f"{line.rstrip()}," if line else "Prefer:"

@@ -35,9 +35,9 @@ def _unknown_option(call: str, name: str, options: list[str]) -> TypeError:
     return TypeError(f'{call}() has no option "{name}". {known}')
 
 
-def _checks_options(function: _Checked) -> _Checked:
+def _checks_options(function: _Checked, blocks: bool = False) -> _Checked:
     """Python refuses an unknown option too, but does not name the known ones. Its error is only reworded, so a correct
-    call pays for no check."""
+    call pays for no check. With `blocks`, a call also runs the function's coroutine to its end."""
     def reword(options: dict[str, Any]) -> None:
         parameters = inspect.signature(function).parameters
         if any(each.kind is each.VAR_KEYWORD for each in parameters.values()):
@@ -49,7 +49,7 @@ def _checks_options(function: _Checked) -> _Checked:
 
     def call(*values: Any, **options: Any) -> Any:
         try:
-            return function(*values, **options)
+            return _run(function(*values, **options)) if blocks else function(*values, **options)
         except TypeError:
             reword(options)
             raise
@@ -62,7 +62,10 @@ def _checks_options(function: _Checked) -> _Checked:
             reword(options)
             raise
 
-    return cast(_Checked, functools.wraps(function)(call_later if inspect.iscoroutinefunction(function) else call))
+    if function.__code__ is call.__code__:  # It checks them already.
+        return function
+    is_awaited = inspect.iscoroutinefunction(function) and not blocks
+    return cast(_Checked, functools.wraps(function)(call_later if is_awaited else call))
 
 
 def _check_all_options(cls: type) -> None:
@@ -104,10 +107,6 @@ def _iterate(items: AsyncGenerator[_R, None]) -> Generator[_R, None, None]:
             if items.ag_frame is None:  # The garbage collector has closed it first, and athrow() would seem to yield.
                 raise
             step = items.athrow(error)
-
-
-def _blocking_call(function: Any) -> Any:
-    return functools.wraps(function)(lambda *values, **options: _run(function(*values, **options)))
 
 
 def _blocking_loop(function: Any) -> Any:
@@ -188,5 +187,5 @@ else:
 
         return mark
 
-    _call, _loop = _marker(_blocking_call), _marker(_blocking_loop)
+    _call, _loop = _marker(functools.partial(_checks_options, blocks=True)), _marker(_blocking_loop)
     _block = _marker(_blocking_block, asynccontextmanager)

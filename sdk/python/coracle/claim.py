@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 from .arguments import _conditions, _name, _seconds, _segment, _wrong
 from .clock import _now_ms
 from .cluster import _MINIMAL, _Cluster
+from .commit import _operation, _send_commit
 from .errors import _MISMATCH, Conflict, CoracleError, Document, _ignoring
 from .matches import _collection_path
+from .values import _stringify
 
 _WRITE_ATTEMPTS_MAX = 100
 # The job does not fit into a document, the store, or the queue's schema. With fewer fields it may.
@@ -49,12 +52,29 @@ class _Claim:
         await self.patch({"due": self._dues[-1]}, **options)
 
     async def patch(self, changes: Document, **options: Any) -> None:
+        async def send() -> None:
+            headers = {**_MINIMAL, **_conditions(self.revision)}
+            self.revision = (await self.db._request("PATCH", self._path, changes, headers=headers, **options)).revision
+
+        await self._write(send, **options)
+
+    def deletion(self) -> str:
+        """Returns the operation by which a transaction finishes the job."""
+        return _stringify(_operation("delete", self.queue, self.job["id"], self.revision))
+
+    async def finish(self) -> None:
+        """Commits a transaction that has no other write, and so needs no snapshot and no locks."""
+        await self._write(lambda: _send_commit(self.db, [self.deletion()], [], self.queue, {}, None))
+        self.is_settled = True
+
+    async def _write(self, send: Callable[[], Awaitable[object]], **options: Any) -> None:
         for _ in range(_WRITE_ATTEMPTS_MAX):
-            with _ignoring(*_MISMATCH):
-                headers = {**_MINIMAL, **_conditions(self.revision)}
-                reply = await self.db._request("PATCH", self._path, changes, headers=headers, **options)
-                self.revision = reply.revision
+            try:
+                await send()
                 return
+            except CoracleError as error:
+                if error.problem.get("problem", error.problem).get("code") not in _MISMATCH:
+                    raise
             if not await self.refresh(**options):
                 break
         raise self.loss()

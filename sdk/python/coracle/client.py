@@ -125,14 +125,16 @@ class Coracle(_Client[Lock, Queue], _Blocking):
     def _set_up(self) -> None:
         self._runtime, self._transport = _Threads(), _Sockets()
 
-    def _request(self, *values: Any, lane: object = None, shape: str = "", **options: Any) -> Awaitable[Reply]:
-        """A program may have replaced request(), such as to trace all requests. Threads need no lanes."""
-        if type(self).request is _OWN_REQUEST and "request" not in self.__dict__:
-            return self._send(*values, **options)
-        return self._call_request(*values, **options)
+    @property
+    def _request(self) -> Any:  # type: ignore[override]
+        """A program may have replaced request(), such as to trace all requests."""
+        is_own = type(self).request is _OWN_REQUEST and "request" not in self.__dict__
+        return self._send if is_own else self._call_request
 
-    async def _call_request(self, *values: Any, **options: Any) -> Reply:
-        options.pop("read_body", None)  # The program expects JSON.
+    async def _call_request(
+        self, *values: Any, lane: object = None, shape: str = "", read_body: object = None, **options: Any
+    ) -> Reply:
+        """Threads need no lanes, and the program expects JSON."""
         private = {name: options.pop(name) for name in ("caller_repeats", "may_be_hidden") if name in options}
         earlier = _private_options.set((values[:2], private))
         try:

@@ -21,7 +21,7 @@ from .errors import (
     _NOT_RUN, CoracleError, _error_of_problem, _is_final, _is_from_signal, _is_peer_failure, _NotSent, _unavailable,
 )
 from .leaders import _LeaderSearch
-from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response, _tls_with_authority
+from .messages import Reply, _header_lines, _Headers, _is_token, _Lane, _Node, _Request, _Response, _tls_with_authority
 from .runtime import _Runtime
 from .schema_kinds import _NoNodeAnswered, _SchemaKinds
 from .silence import _Monitor, _Silence
@@ -111,6 +111,8 @@ class _Cluster:
         may have taken effect: with an idempotency key, without one, or never."""
         if retry not in ("key", "plain", "never"):
             raise _wrong("retry", retry, '"key", "plain" or "never"')
+        if not _is_token(method):
+            raise ValueError(f"{method!r} is no method of HTTP.")
         call, private = _private_options.get()
         return await self._send(
             method, path, body, headers=dict(headers or {}), retry=retry,
@@ -156,7 +158,7 @@ class _Cluster:
             if request.is_write:
                 self._attempts.number(request)
             node = self._leader_search.node_for(request) or self._node
-            if (better := self._monitor.instead_of(node)) is not node:
+            if node.silent_at > -math.inf and (better := self._monitor.instead_of(node)) is not node:
                 self._leave(node)
                 node = better
             try:

@@ -37,12 +37,12 @@ def _closing_operations(path: str) -> list[Document]:
 
 
 async def _send_commit(
-    db: _Cluster, writes: list[str], checks: list[Document], writable_path: str, options: Document,
+    db: _Cluster, writes: list[str], checks: list[Document], collection: str, options: Document,
     receive: Callable[[Reply], None] | None, unlock: str | None = None,
 ) -> CoracleError | None:
     """Returns the leader's refusal if an upsert lacks its index, and no copy of the request can ever take effect.
-    `receive` asks for the stored documents, and gets the response. `unlock` is the preference that releases the
-    transaction's locks."""
+    `collection` is one that the writes change. `receive` asks for the stored documents, and gets the response. `unlock`
+    is the preference that releases the transaction's locks."""
     headers = {**({} if receive else _MINIMAL), "Idempotency-Key": os.urandom(16).hex()}
     if unlock:
         headers["Prefer"] = unlock if receive else f"{headers['Prefer']}, {unlock}"
@@ -65,7 +65,7 @@ async def _send_commit(
         raise refusal
 
     deadline = time.monotonic() + db.retry_seconds
-    cause = await error_of({"operations": _closing_operations(writable_path)}) or refusal
+    cause = await error_of({"operations": _closing_operations(_document_path(collection, 0))}) or refusal
     if cause.code == "transaction_failed":
         return refusal
     # A copy was committed or refused, and its replay tells which.

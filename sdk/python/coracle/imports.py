@@ -14,6 +14,7 @@ from typing import Any, NamedTuple, cast
 from .arguments import _name, _query, _rows_of
 from .clock import _backoff_seconds, _new_id
 from .cluster import _Cluster
+from .combine import _difference
 from .errors import Conflict, CoracleError, Document, Unavailable, _unavailable
 from .field_rules import _FieldRules
 from .filters import _encode_filter
@@ -22,7 +23,7 @@ from .import_sender import _LOST_FAILURE, _LOST_SUCCESS, _ImportBatch, _ImportSe
 from .matches import _collection_path
 from .merges import _Merge
 from .microseconds import _knowing_digits, _UnknownDigits
-from .model_patches import _merged_dict, _patch_between
+from .model_patches import _merged_dict
 from .model_writes import _GivenDocument
 from .models import _is_model
 from .preview import _is_equal
@@ -209,6 +210,8 @@ class _Import:
             provisional = await _provisional_id(self._db, self._collection, self._rules, given.fields)
             id = provisional if own_id is None else own_id
             await given.ask_table(self._collection, id, checks_extra=number == 0)
+            if given.is_exact(id):  # Its line is right as it is.
+                continue
             line = _encode_line(self._db, number, given.body(id), makes_id=bool(self._rules.derived))
             self._lines[number] = line
             if own_id is None and line.id is not None:
@@ -279,34 +282,30 @@ class _Import:
         if stored is None or not (may_skip or merges):
             return "put", result
 
-        old, new = _without_same_fields(self._db, stored, result)
+        old, new = _differing_fields(self._db, stored, result)
         if may_skip and self._is_unchanged(old, new, result):
             return None
-        return ("patch", _patch_between(self._db, old, new)) if merges else ("put", result)
+        return ("patch", _difference(old, new)) if merges else ("put", result)
 
     def _is_unchanged(self, old: Document, new: Document, result: Document) -> bool:
         """`new` is a part of `result`. The table would set the timestamps, except for a default time that the result
         has."""
         events = _stored_timestamps(self._rules.model)
         blanks = {name: None for name, event in events.items() if event != "default" or name not in result}
-        before, after = (
-            _parse_exactly(_stringify({**each, **blanks, "id": None}, self._db._time_format).encode())
-            for each in (old, new)
-        )
-        return bool(_is_equal(before, after))
+        return _is_equal(old | blanks, new | blanks)
 
     def _note_rewrite(self, id: str, error: CoracleError | None) -> None:
         line = self._lines[self._dependents[id][-1].number]
         if error:
             self._note_failure(line, error.problem)
         else:
-            self._note_stored(line)
+            self._note_stored(line, {"id": id})
 
-    def _note_stored(self, line: _Line) -> None:
-        self._ids[line.number] = line.id
-        if line.id is None:
+    def _note_stored(self, line: _Line, result: Document) -> None:
+        id = self._ids[line.number] = result["id"] if line.id is None else line.id
+        if id is None:
             self._lost_ids.append(line.number)
-        for each in self._dependents.get(str(line.id), ()) if self._dependents else ():
+        for each in self._dependents.get(str(id), ()) if self._dependents else ():
             self._ids[each.number] = self._lines[each.number].id
 
     async def run(self) -> list[str | int]:
@@ -428,7 +427,7 @@ class _Import:
     ) -> Iterator[list[_Line]]:
         batch: list[_Line] = []
         size = 0
-        for group in self._key.grouped(numbers) if self._key else ([number] for number in numbers):
+        for group in self._key.grouped(numbers) if self._key else zip(numbers):
             for number in group:
                 batch.append(lines[number])
                 size += len(lines[number].text)
@@ -453,12 +452,9 @@ class _Import:
             error.outcome_unknown |= any(line.number in self._in_doubt for line in batch)
             for number, result in sent.results.items():
                 if result["status"] < 300:
-                    self._note_success(batch[number - 1], result)
+                    self._note_stored(batch[number - 1], result)
             raise
         return sent
-
-    def _note_success(self, line: _Line, result: Document) -> None:
-        self._note_stored(line if line.id is not None else line._replace(id=result["id"]))
 
     async def _recover_results(self, batch: list[_Line], results: dict[int, Document]) -> set[int]:
         """Finds out what a lost response has said. The keys lead to the ids that the node has made. A refused line has
@@ -498,7 +494,7 @@ class _Import:
                 if result["status"] == 504:
                     self._in_doubt.add(line.number)
                 if result["status"] < 300:
-                    self._note_success(line, result)
+                    self._note_stored(line, result)
                 elif _needs_retry(result):
                     again.append(line)
                     cause = CoracleError({"detail": "A document was not stored.", **result})
@@ -536,15 +532,16 @@ class _Import:
         return self._aim_at(line.number, result["id"]) if has_met_key else None
 
 
-def _without_same_fields(db: _Cluster, old: Document, new: Document) -> tuple[Document, Document]:
-    """Leaves out the fields that have the same JSON in both documents. Most do, and need no closer look."""
+def _differing_fields(db: _Cluster, old: Document, new: Document) -> list[Document]:
+    """Returns both documents as a node would get them, without the id and the fields that have the same JSON."""
     def is_same(one: object, other: object) -> bool:
         if type(one) is type(other) and type(one) in (str, int, bool):
             return one == other
         return _stringify(one, db._time_format) == _stringify(other, db._time_format)
 
-    same = {name for name, value in new.items() if name != "id" and name in old and is_same(old[name], value)}
-    return {name: old[name] for name in old if name not in same}, {name: new[name] for name in new if name not in same}
+    same = {"id", *(name for name, value in new.items() if name in old and is_same(old[name], value))}
+    parts = [{name: each[name] for name in each if name not in same} for each in (old, new)]
+    return list(_parse_exactly(_stringify(parts, db._time_format).encode()))
 
 
 def _needs_retry(result: Document) -> bool:

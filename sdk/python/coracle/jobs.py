@@ -22,7 +22,6 @@ from .errors import _MISMATCH, CoracleError, Document, Unavailable, _ignoring, _
 from .operators import Filter, exists
 from .patches import JsonPatch
 from .runtime import _E
-from .transaction import _Transaction
 from .worker import _Worker
 
 if TYPE_CHECKING:
@@ -40,17 +39,12 @@ class _Job(Generic[_E]):
     @_call
     async def finish(self) -> None:
         """Raises job_lost if the job is no longer this worker's. Transaction.finish() writes results with it."""
-        await self._finish()
+        await self._claim.finish()
 
     @_call
     async def fail(self, message: str) -> None:
         """The job is tried again later, unless this was its last try."""
         await self._fail(str(message))
-
-    async def _finish(self) -> None:
-        tx = _Transaction(self._claim.db)
-        tx.finish(self)
-        await tx._commit()
 
     async def _fail(self, message: str) -> None:
         if not self._claim.is_settled:
@@ -64,7 +58,7 @@ class _Job(Generic[_E]):
             return False
         try:
             if error is None and not self._claim.is_settled:
-                await self._finish()
+                await self._claim.finish()
         except CoracleError as failure:
             error = failure
         if not isinstance(error, Exception):

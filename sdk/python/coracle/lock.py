@@ -9,9 +9,8 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from .arguments import _conditions, _query, _segment
+from .arguments import _conditions, _segment
 from .calls import _Blocking, _checks_options
-from .clock import _new_id
 from .cluster import _Cluster
 from .errors import _MISMATCH, Conflict, CoracleError, Unavailable, _ignoring, _is_from_signal
 from .filters import _encode_filter
@@ -37,7 +36,7 @@ class _Lock(_Lease[_E]):
         super().__init__(db, seconds, lambda **options: self._write("PATCH", self._test, **options))
         self.name, self.token, self._on_lost = name, 0, on_lost
         self._collection, self._path = collection, f"{_collection_path(collection)}/{_segment(name)}"
-        self._holder, self._pid = _new_id(), os.getpid()
+        self._holder, self._pid = os.urandom(16).hex(), os.getpid()
         self._test = JsonPatch([{"op": "test", "path": "/holder", "value": self._holder}])
         self._revision = 0
 
@@ -104,7 +103,7 @@ class _Lock(_Lease[_E]):
                 revision = error.revision if error.problem.get("current", {}).get("holder") == self._holder else None
 
     async def _write(self, method: str, body: object, **options: Any) -> None:
-        path = self._path + _query(expires_in=self._seconds)
+        path = f"{self._path}?expires_in={self._seconds}"
         self._revision = (await self._db._request(method, path, body, **options)).revision
 
 

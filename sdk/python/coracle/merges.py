@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import dataclasses
 from collections.abc import Container, Mapping
 from typing import Any, cast
 
 from .dumps import _stored_fields
 from .errors import Document
 from .layouts import _layout_of
-from .models import _attempt, _described_fields, _is_model, _key_text
+from .models import _attempt, _described_fields, _is_dataclass, _is_model, _key_text
 from .paths import _ABSENT, _Path, _value_at
 from .sqlmodels import _is_session_row
 
@@ -43,9 +42,7 @@ class _Merge:
 
     def into(self, shown: Document, stored: Document, old_classes: Mapping[_Path, type]) -> Document:
         """Returns `shown`, which is the dump of the stored document, with the given values."""
-        def merge(old: Any, new: Any, path: _Path) -> Any:
-            if not isinstance(new, dict):
-                return new
+        def merge(old: Any, new: Document, path: _Path) -> Document:
             # Another member of a union takes nothing from the old one.
             old_class, new_class = old_classes.get(path), self.classes.get(path)
             is_replaced = bool(path and old_class and new_class) and old_class is not new_class
@@ -57,10 +54,10 @@ class _Merge:
                 if value is None and path not in self.classes:  # In a dict, None removes a key.
                     result.pop(name, None)
                 else:
-                    result[name] = merge(result.get(name), value, inner)
+                    result[name] = merge(result.get(name), value, inner) if isinstance(value, dict) else value
             return result
 
-        return dict(merge(shown, self._fields, ()))
+        return merge(shown, self._fields, ())
 
     def as_patch(self, stored: Document) -> Document:
         """Returns the given fields without the unset ones that are stored. It serves a collection without a model."""
@@ -78,8 +75,9 @@ class _Merge:
 
 def _given_fields(instance: Any) -> Container[str]:
     """Only pydantic knows which fields the program has left unset."""
-    if dataclasses.is_dataclass(instance):
-        return {field.name for field in dataclasses.fields(instance)}
+    model: Any = type(instance)
+    if _is_dataclass(model):
+        return _described_fields(model)
     if _is_session_row(instance):
         return set(vars(instance))
     return cast(set[str], instance.model_fields_set if hasattr(instance, "model_dump") else instance.__fields_set__)

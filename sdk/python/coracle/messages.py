@@ -17,11 +17,13 @@ from urllib.parse import urlsplit
 _Lane = Literal["read", "write", "lock", "slow", "poll", "urgent"]
 
 _HEAD_BYTES_MAX = 1 << 20
+_USUAL_STATUSES = ("http/1.1 200", "http/1.1 201", "http/1.1 204")
 _is_token = re.compile(r"[-!#$%&'*+.^_`|~0-9A-Za-z]+").fullmatch
 _is_path = re.compile(r"/[!-~]*").fullmatch
 _is_header_value = re.compile(r"[\t -~\x80-\xff]*").fullmatch
 _is_loopback = re.compile(r"(localhost|127[.\d]+|\[::1\])([:/].*)?", re.IGNORECASE).fullmatch
 _match_status = re.compile(r"HTTP/1\.([01]) ([1-5][0-9][0-9])").match
+_match_chunk_size = re.compile(rb"[0-9A-Fa-f]{1,15}").match
 _find_framing = re.compile(r"\r\n(content-length|transfer-encoding|connection|keep-alive):[ \t]*([^\r]*)").findall
 
 
@@ -90,8 +92,6 @@ class _Request:
     def __init__(
         self, method: str, path: str, headers: dict[str, str], body: bytes, attempt_seconds: float, lane: _Lane | None
     ) -> None:
-        if method != "GET" and not _is_token(method):
-            raise ValueError(f"{method!r} is no method of HTTP.")
         if not _is_path(path):
             raise ValueError(f"The path {path!r} must begin with a slash, and be percent-encoded.")
         if body or method in ("POST", "PUT", "PATCH"):
@@ -187,9 +187,10 @@ class _Parser:
                 yield None
             head = buffer[:end].decode("latin-1")
             del buffer[:end + 4]
-            # A node's usual head ends with the length, and needs no closer look.
-            rest, _, digits = head.lower().rpartition("\r\ncontent-length: ")
-            is_usual = rest.startswith(("http/1.1 200", "http/1.1 201")) and digits.isdecimal() and len(digits) < 9
+            # A node's usual head ends with the length or has no body, and needs no closer look.
+            framed = head + "\r\ncontent-length: 0" if head[9:12] == "204" else head
+            rest, _, digits = framed.lower().rpartition("\r\ncontent-length: ")
+            is_usual = rest.startswith(_USUAL_STATUSES) and digits.isdecimal() and len(digits) < 9
             if is_usual and "connection:" not in rest and "transfer-encoding:" not in rest and self.method != "HEAD":
                 if len(buffer) >= (size := int(digits)):
                     body = buffer[:size]
@@ -223,7 +224,7 @@ class _Parser:
     def _read_chunks(self) -> Generator[None, None, bytearray]:
         body = bytearray()
         while True:
-            if not (digits := re.match(rb"[0-9A-Fa-f]{1,15}", (yield from self._read_line()))):
+            if not (digits := _match_chunk_size((yield from self._read_line()))):
                 raise ConnectionError("The response has an invalid chunk.")
             if (size := int(digits[0], 16)) == 0:
                 break

@@ -136,8 +136,10 @@ def _checked_patch(
     db: _Cluster, rules: _FieldRules, id: str, stored: Document | None, apply: _Apply, completed: Document | None = None
 ) -> list[Document] | None:
     """Returns the JSON patch to send in place of the program's, or None if that stores the right document itself."""
-    document = _StoredDocument(db, rules, id, stored, completed).patched(apply)
-    return None if document is None else _patch_between(db, stored or {}, document)
+    if (document := _StoredDocument(db, rules, id, stored, completed).patched(apply)) is None:
+        return None
+    versions = [{**each, "id": 0} for each in (stored or {}, document)]  # No patch changes an id.
+    return _difference(*_parse_exactly(_stringify(versions, db._time_format).encode()))
 
 
 def _merged_dict(db: _Cluster, rules: _FieldRules, id: str, stored: Document | None, given: _GivenDocument) -> Document:
@@ -145,12 +147,6 @@ def _merged_dict(db: _Cluster, rules: _FieldRules, id: str, stored: Document | N
     apply = _applier(db, _EncodedPatch(_with_nulls(rules.model, given.fields)))
     old = _StoredDocument(db, rules, id, stored, given.completed)
     return old.patched(apply, given.text_fields) or apply(stored or {"id": id})
-
-
-def _patch_between(db: _Cluster, stored: Document, document: Document) -> list[Document]:
-    """No patch changes an id."""
-    old, new = (_parse_exactly(_stringify({**each, "id": 0}, db._time_format).encode()) for each in (stored, document))
-    return _difference(old, new)
 
 
 def _encode_patch(
@@ -161,16 +157,17 @@ def _encode_patch(
         layout = functools.reduce(_Layout.child, decimal.steps, _layout_of(rules.model))
         return given if "raw validator" in layout.deep_traits and not is_table else decimal.stored_form(as_text)
 
-    rules, is_table = _rules_of(collection), db._schema_kinds.of(_collection_name(collection)) == "table"
+    rules = _rules_of(collection)
+    is_table = rules.model is not None and db._schema_kinds.of(_collection_name(collection)) == "table"  # for models
     return _CollectionPatch(db, rules, changes, is_table, form)
 
 
 async def _prepare_patch(db: _Cluster, collection: object, changes: object, creates: bool = False) -> _CollectionPatch:
     """With a model, a table needs fewer removals, and a schema may need Decimals as text."""
-    model, name = _rules_of(collection).model, _collection_name(collection)
+    model = _rules_of(collection).model
     if model is None:
         return _encode_patch(db, collection, changes)
-    decimals = _decimals_in(model, changes)
+    name, decimals = _collection_name(collection), _decimals_in(model, changes)
     if decimals or creates or _may_remove_fields(changes):
         await db._schema_kinds.load(db, {name})
     return _encode_patch(db, collection, changes, await _decimals_as_text(db, name, decimals) if decimals else ())

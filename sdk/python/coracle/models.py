@@ -47,6 +47,10 @@ def _is_model(cls: object) -> bool:
     )
 
 
+# pydantic's classes are slow to deny an attribute.
+_is_dataclass: Callable[[Any], bool] = functools.lru_cache(maxsize=1024)(dataclasses.is_dataclass)
+
+
 @functools.lru_cache(maxsize=1024)
 def _described_fields(model: Any) -> abc.Mapping[str, Any]:
     """Returns the library's own description of each field, by its name in Python."""

@@ -117,9 +117,9 @@ class _EncodedPatch:
         elif type(value) is not dict and _is_model(type(value)):
             yield from self._operations(_dump_model(value), steps)
         elif isinstance(value, (dict, Mapping)):
-            fields = [(_field_name(field), inner) for field, inner in value.items()]
             # An empty object needs an operation that only makes its parents.
-            for name, inner in fields or [(_ELEMENTS, exclude(None))]:
+            for field, inner in value.items() or [(_ELEMENTS, exclude(None))]:
+                name = field if type(field) is str else _field_name(field)
                 if path := _match_path(name):
                     self.dotted.append(_DottedName(steps, name, path[1]))
                 yield from self._operations(inner, (*steps, name))

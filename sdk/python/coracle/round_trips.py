@@ -19,7 +19,9 @@ from typing import Any, NamedTuple, NoReturn
 from .errors import _is_from_signal
 from .layouts import _Layout, _as_input, _layout_of
 from .loading import _load_pydantic, _load_value
-from .models import _dump_model, _is_model, _key_text, _pydantic_dumps, _with_own_forms
+from .models import (
+    _described_fields, _dump_model, _is_dataclass, _is_model, _key_text, _pydantic_dumps, _with_own_forms,
+)
 from .paths import _ABSENT, _Path
 from .sqlmodels import _excluded_columns, _load_columns
 
@@ -29,19 +31,25 @@ _ThroughJson = Callable[[Any], Any]  # It writes a value as the client does, and
 
 def _fields_of(instance: Any) -> dict[str, Any]:
     """Returns the values that an instance of a model is meant to store."""
-    if dataclasses.is_dataclass(instance):
-        described = getattr(instance, "__pydantic_fields__", {})
-        values = {field.name: getattr(instance, field.name, None) for field in dataclasses.fields(instance)}
+    cls: Any = type(instance)
+    described, excluded = _described_fields(cls), _excluded_fields(cls)
+    if _is_dataclass(cls):
+        values = {name: getattr(instance, name, None) for name in described}
     elif hasattr(instance, "model_dump"):
-        described = type(instance).model_fields
         values = {name: value for name, value in vars(instance).items() if name in described}
         for name, value in (instance.model_extra or {}).items():
-            if not _layout_of(type(instance)).named(name):  # Otherwise it is only a copy of a field.
+            if not _layout_of(cls).named(name):  # Otherwise it is only a copy of a field.
                 values[name] = value
     else:
-        described, values = {name: field.field_info for name, field in instance.__fields__.items()}, vars(instance)
-    excluded = [name for name, field in described.items() if getattr(field, "exclude", None) is True]
+        values = vars(instance)
     return {name: value for name, value in values.items() if name not in excluded} if excluded else values
+
+
+@functools.lru_cache(maxsize=1024)
+def _excluded_fields(model: Any) -> list[str]:
+    fields = getattr(model, "__pydantic_fields__", {}) if _is_dataclass(model) else _described_fields(model)
+    infos = {name: getattr(field, "field_info", field) for name, field in fields.items()}  # Only pydantic 1 nests them.
+    return [name for name, info in infos.items() if getattr(info, "exclude", None) is True]
 
 
 def _facts_of(instance: object, through_json: _ThroughJson, as_text: bool = False) -> _Facts:

@@ -141,5 +141,6 @@ def _page_reader(model: Any) -> Callable[[bytearray], _Instances | None] | None:
     shape = _shape_of_model(model)
     if not shape or "id" not in shape.fields or not (shape.reads_id(0) or shape.reads_id("")):
         return None
-    adapter = sys.modules["pydantic"].TypeAdapter(types.GenericAlias(list, model))
+    # Most strings differ from document to document, so pydantic's cache of them would cost more than it saves.
+    adapter = sys.modules["pydantic"].TypeAdapter(types.GenericAlias(list, model), config={"cache_strings": False})
     return read

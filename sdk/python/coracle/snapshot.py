@@ -214,7 +214,7 @@ class _Snapshot:
         page: Document = {"documents": [], "next": None}
         if len(readers) > 1:
             read = {"path": collection, "filter": {"id": {"in": [*readers]}}, "count": False, "limit": len(readers)}
-            overlay, self._is_exact = [each.read["overlay"][0] for each in readers.values()], True
+            overlay = [each.read["overlay"][0] for each in readers.values()]
             self._note_deleted(readers.values())
             try:
                 page = await self._confirm_overlaid({**read, "overlay": overlay})
@@ -258,6 +258,7 @@ class _Snapshot:
     async def _confirm_overlaid(self, read: Document) -> Document:
         self.require_open()
         _require_few_reads(len(self.reads) + 1)
+        self._is_exact = self._db._parse_float is not None  # Its checks go back to a node, so they must not be rounded.
         try:
             result, sent = await self._fetch_overlaid(read)
         except CoracleError as error:
@@ -275,7 +276,7 @@ class _Snapshot:
             self.reads[key], self.etags[key] = check
         self.checked_paths.update(own["path"] for own in sent)
         self._overlay_dependencies.note_result(read, sent, result.pop("dependencies", None))
-        return dict(self._db._parse(_stringify(result).encode()))
+        return dict(self._db._parse(_stringify(result).encode())) if self._db._parse_float else result
 
     async def _fetch_overlaid(self, read: Document) -> tuple[Document, list[Document]]:
         """Sends the overlay's new entries, and then more until the result shows that no other bears on it. Returns

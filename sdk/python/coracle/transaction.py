@@ -704,7 +704,7 @@ class _Transaction:
         await self._partial_elements.check(self._db)
         for attempts_left in reversed(range(_WRITE_ATTEMPTS_MAX)):
             for index, claim in self._claims.items():
-                self._operations[index] = _stringify(_operation("delete", claim.queue, claim.job["id"], claim.revision))
+                self._operations[index] = claim.deletion()
             try:
                 await self._send()
                 break
@@ -725,10 +725,10 @@ class _Transaction:
         writes = self._writes.operations()
         if not writes:
             return
-        checks, writable_path = self._snapshot.checks(), _document_path(next(iter(self._targets)), 0)
+        checks, collection = self._snapshot.checks(), next(iter(self._targets))
         try:
             unlock = self._snapshot.locks.unlock_preference()
-            await _send_commit(self._db, writes, checks, writable_path, self._options, self._receive, unlock)
+            await _send_commit(self._db, writes, checks, collection, self._options, self._receive, unlock)
         except CoracleError as error:
             if error.code == "duplicate_operation":
                 error.problem["detail"] += _ONE_WRITE

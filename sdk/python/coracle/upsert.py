@@ -32,7 +32,7 @@ from .messages import Reply
 from .microseconds import _knowing_digits, _TimeTarget
 from .model_patches import _CollectionPatch, _prepare_patch
 from .model_writes import _given_row
-from .queries import _document_path, _load
+from .queries import _load
 from .runtime import _running_loop
 from .serial_ids import _provisional_id
 from .transaction import _run_transaction, _Transaction
@@ -226,7 +226,7 @@ class _LoneUpserts:
 
         replies: list[Reply] = []
         try:
-            refusal = await _send_commit(db, [*batch.values()], [], _document_path(name, 0), {}, replies.append)
+            refusal = await _send_commit(db, [*batch.values()], [], name, {}, replies.append)
         except CoracleError as error:
             if len(batch) > 1 and (_is_final(error) or _is_refusal_of_request(error)):
                 raise _BatchRefused from error

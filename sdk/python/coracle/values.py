@@ -48,7 +48,7 @@ class _Change:
         return f"{self.operation['op']}({self.operation['value']!r})"
 
 
-@dataclass(frozen=True)
+@dataclass
 class _Encoded:
     """A body that is sent as it is. The response to NDJSON is read as a list."""
 

@@ -22,7 +22,6 @@ from .lease import _RENEW_AFTER, _Lease
 from .lists import _Pages
 from .lock import _Lock
 from .operators import exists, lte, prefix
-from .patches import _EncodedPatch, increment
 from .queries import _Query
 from .watch import _Watch
 
@@ -33,7 +32,7 @@ _NO_SUSPECT = {"$or": [{"error": exists(False)}, {"$not": {"error": prefix(_UNFI
 _READY = _encode_filter({"state": "ready"}).conditions
 _SKIP_SECONDS = 5
 _NOW_MARK = 987_654_321_987_654_321_987_654_321  # No job is due then.
-_ONE_MORE = increment(1)
+_ONE_MORE = {"op": "increment", "value": 1, "from": 0, "path": "/tries"}
 
 # A job whose workers keep dying is a suspect. A process runs one suspect at a time, so that the job that ends the
 # process does not use up the tries of its neighbours. Only the holder of the process's turn may claim a suspect.
@@ -164,10 +163,10 @@ class _Worker:
 
     async def _send_claim(self, **changes: Any) -> _Claim | None:
         query = _claim_query(self._due_after(), self._has_turn).replace(str(_NOW_MARK), str(_now_ms()))
-        patch, path = _EncodedPatch({**changes, "tries": _ONE_MORE}), self._jobs._path + query
+        patch = [*({"op": "add", "path": f"/{name}", "value": value} for name, value in changes.items()), _ONE_MORE]
         # A node does not remember that a key has found nothing, so a late copy could claim a job that nobody runs.
         headers = self._fields_since.headers(_new_attempt_id())
-        reply = await self._db._request("PATCH", path, patch.body, headers=headers)
+        reply = await self._db._request("PATCH", self._jobs._path + query, patch, headers=headers)
         self._fields_since = _FieldsSince()
         self._fields_since.note(reply)
         if not reply.body["changed"]:

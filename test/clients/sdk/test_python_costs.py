@@ -167,3 +167,13 @@ def test_the_collector_ends_an_abandoned_loop_quietly(monkeypatch):
     del cycle
     gc.collect()
     assert not errors
+
+
+@pytest.mark.parametrize("parse_float", [None, float, Decimal])
+def test_a_read_of_own_writes_has_exact_checks(cluster, plain, parse_float):
+    prices = [Decimal("1.50"), Decimal("0.12345678901234567890")]
+    plain.add_all([{"id": f"stored{n}", "price": price} for n, price in enumerate(prices)])
+    with Coracle(cluster.leader.address, parse_float=parse_float) as own, own.transaction() as tx:
+        inserted = tx.insert_all(plain.name, [{"price": price} for price in prices])
+        assert [len(tx.list(plain.name, {"price": price})) for price in prices] == [2, 2]
+    assert repr(inserted) == repr([own[plain.name].get(each["id"]) for each in inserted])
