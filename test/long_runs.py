@@ -179,7 +179,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         "joins": [
             pytest("cluster/data/test_random_joins.py", JOINS=f"{size('QUERIES', scaled(10_000))} postgres"),
             pytest("cluster/data/test_random_related_changes.py",
-                   RELATED_CHANGES=f"{size('CHANGES', scaled(2_400))} postgres"),
+                   RELATED_CHANGES=f"{size('WRITES', scaled(2_400))} postgres"),
         ],
         "reports": [
             pytest("cluster/data/test_random_reports.py", REPORTS=size("QUERIES", scaled(10_000))),

@@ -52,6 +52,9 @@ function pathsOfInput(input) {
   });
 }
 
+/** Returns the paths that an encoded expression reads. @param {unknown} expression */
+export const pathsReadBy = (expression) => inputsOf(expression).flatMap(pathsOfInput);
+
 /** @param {string[]} read @param {string[]} written @returns {boolean} */
 function mayOverlap(read, written, isTop = true) {
   if (read.length === 0 || written.length === 0) return true;
@@ -64,7 +67,7 @@ function mayOverlap(read, written, isTop = true) {
  *  @param {any} patch as it is sent, for an object of changes */
 export function refuseDependentFields(patch) {
   for (const { path, value } of computationsOf(patch)) {
-    const reads = inputsOf(value).flatMap(pathsOfInput);
+    const reads = pathsReadBy(value);
     for (const other of patch) {
       if (other.path === path || !reads.some((read) => mayOverlap(read, stepsOfPath(other.path)))) continue;
       throw new TypeError(

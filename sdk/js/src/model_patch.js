@@ -9,7 +9,7 @@ import {
   ELEMENTS, JsonPatch, copyAsJson, encodePatch, isPosition, operationsOfMerge, pointerStep, setTo, stepsOfPath,
 } from './encode.js';
 import { hasCode } from './errors.js';
-import { computationsOf, filtersIn, givesInteger, refuseDependentFields } from './expressions.js';
+import { computationsOf, filtersIn, givesInteger, pathsReadBy, refuseDependentFields } from './expressions.js';
 import { Change, jsonOf } from './json.js';
 import { idForCreation, modelOf, normalized, requireSameId } from './model.js';
 import {
@@ -77,6 +77,24 @@ function checkComputedInteger(model, patch, operation) {
     const operands = schemasAt(model, stepsOfPath(path));
     return operands.length > 0 && operands.every(needsIntegers);
   });
+}
+
+/** ifNull and `if` would take a misspelt name for a missing field.
+ *  @param {Zod} model @param {api.Operation} operation */
+function requireKnownOperands(model, { value }) {
+  for (const steps of pathsReadBy(value)) {
+    const isUnknown = (/** @type {string} */ step, /** @type {number} */ depth) => {
+      const holders = schemasAt(model, steps.slice(0, depth)).flatMap(alternativesOf);
+      const lacks = (/** @type {Zod} */ { _zod: { def } }) =>
+        def.type === 'object' && (childSchema(def, step)?._zod.def.type ?? 'never') === 'never';
+      return holders.length > 0 && holders.every(lacks) && (depth > 0 || step !== 'id');
+    };
+    if (!steps.some(isUnknown)) continue;
+    throw new TypeError(
+      `compute() reads the field "${steps.join('.')}", which the model lacks. Correct it, add it to the model, or use ` +
+        'the collection without its model.',
+    );
+  }
 }
 
 /** @param {Zod} schema of a number or a bigint @param {any} operation @returns {boolean} whether that was enough */
@@ -267,6 +285,7 @@ export function encodeChecked(collection, changes, newId) {
   const edits = editsOf(patch);
   const given = edits.map(({ operation }) => operation.value);
   const isChecked = edits.length === 0 ? !mayCreate : checkEdits(model, edits, [], { mayBeNew: mayCreate });
+  for (const operation of computationsOf(patch)) requireKnownOperands(model, operation);
   const keepsIntegers = computationsOf(patch).every((operation) => checkComputedInteger(model, patch, operation));
 
   // The operations of a merge patch are only a view of it.

@@ -18,7 +18,9 @@ from .field_rules import _FieldRules, _rules_of
 from .layouts import _Layout, _layout_of
 from .model_writes import _GivenDocument, _StoredDocument
 from .models import _attempt
-from .names import _require_known_fields, _require_query_names, _require_stored_names, _value_paths
+from .names import (
+    _require_known_fields, _require_known_operands, _require_query_names, _require_stored_names, _value_paths,
+)
 from .patch_values import (
     _decimals_in, _fits_any_document, _has_constant_defaults, _is_simple_patch, _with_nulls, _with_stored_forms,
 )
@@ -66,7 +68,9 @@ class _CollectionPatch(_EncodedPatch):
                 if not is_json_patch:
                     each["value"] = _encode_for_model(each["value"], self._db._time_format, self._rules.model)
                     _refuse_dependent_fields(each, operations)
-                _require_query_names(self._rules.model, _operand_paths(each.get("value")))
+                paths = list(_operand_paths(each.get("value")))
+                _require_query_names(self._rules.model, paths)
+                _require_known_operands(self._rules.model, paths)
 
     @functools.cached_property
     def operations(self) -> list[Document]:

@@ -144,6 +144,17 @@ def _require_filter_names(model: Any, encoded: Any) -> None:
         _require_query_names(model, *_filter_paths(encoded))
 
 
+def _require_known_operands(model: Any, paths: Iterable[_Steps]) -> None:
+    """Takes the paths that compute() reads. ifNull and `if` would take a misspelt one for a missing field."""
+    for path in (path for path in paths if model is not None and path != ("id",)):
+        for layout, step in _layouts_along(model, path):
+            if layout.deep_fields and not layout.named(step) and layout.hides(step):
+                raise TypeError(
+                    f"compute() reads the field {json.dumps(step[:100])}, which {model.__name__} lacks. Correct it, "
+                    "add it to the model, or use the collection without its model."
+                )
+
+
 def _require_known_fields(model: Any, changes: object) -> None:
     """A patch with a field that the model lacks has no effect that a read would show. It may be misspelt, or be a
     password that the model would have hashed."""

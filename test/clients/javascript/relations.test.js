@@ -140,6 +140,9 @@ test('compute() stores only what fits the model', async () => {
   await assert.rejects(items.patch('a', { cents: compute({ times: ['cents', 2 ** 52] }) }), { code: 'increment_out_of_range' });
   await assert.rejects(items.patch('a', { weight: compute({ if: [{ lasts: lt('P10D') }, 1, 0] }) }), /is a duration/);
   assert.throws(() => items.list({}, { compute: { x: { if: [{ lasts: lt('P10D') }, 1, 0] } } }), /is a duration/);
+  for (const misspelt of [{ ifNull: ['cnets', 0] }, { if: [{ lfet: gt(0) }, 1, 0] }]) {
+    await assert.rejects(items.patch('a', { weight: compute(misspelt) }), /which the model lacks/);
+  }
   const lower = { left: compute({ minus: ['left', 2] }) };
   for (const changes of [{ cents: compute(raised) }, { cents: compute('weight') }, { note: compute(1) }, lower]) {
     await assert.rejects(items.patch('a', changes), /only a node evaluates/);

@@ -146,6 +146,20 @@ def test_a_model_takes_the_results_that_must_fit(cluster: Any, name: str, client
     assert run(items.get("a")) == item
 
 
+def test_a_model_refuses_a_misspelt_operand(cluster: Any, name: str, client: Any, run: Any) -> None:
+    class Offer(BaseModel):
+        price: float
+        discount: Optional[float] = None
+
+    offers = client(cluster.leader.url).collection(name, model=Offer)
+    run(offers.put("a", Offer(price=10, discount=3)))
+    for misspelt in {"ifNull": ["discuont", 0]}, {"if": [{"Discount": coracle.gt(0)}, 1, 0]}:
+        with pytest.raises(TypeError, match="which Offer lacks"):
+            run(offers.patch("a", {"price": coracle.compute({"minus": ["price", misspelt]})}))
+    net = coracle.compute({"minus": ["price", {"ifNull": ["discount", 0]}]})
+    assert run(offers.patch("a", {"price": net})).price == 7
+
+
 def test_the_filter_of_an_if_keeps_microseconds(cluster: Any, name: str, client: Any, run: Any) -> None:
     moment = datetime(2026, 3, 1, 0, 0, 0, 123456, timezone.utc)
     time = {"type": "string", "format": "date-time", "x-digits": 6}

@@ -130,7 +130,7 @@ CONSTANTS = {
     "Operands of the expressions of one read or patch": ("EXPRESSION_OPERANDS_MAX", 1),
     "Conditions in the filters of their `if`s": ("FILTER_CONDITIONS_MAX", 1),
     "`compute` operations of one patch": ("OUTERMOST_EXPRESSIONS_MAX", 1),
-    "Fields that a read with joined or computed fields uses": ("DERIVED_FIELDS_MAX", 1),
+    "Fields that a read with joined or computed fields uses": ("EXPRESSION_FIELDS_MAX", 1),
     "References": ("REFERENCES_MAX", 1),
     "Collections with a search": ("SEARCHES_MAX", 1),
     "Bytes of a transaction's documents, after patches": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),
