@@ -126,7 +126,7 @@ const struct command_help LIST_HELP = {
             COMMON_SEARCH,
             {"join", "Add related documents, or their count or total."},
             {"compute", "Add fields that are computed from others."},
-            {"group", "Count by these fields; add --sum, --avg, --count-distinct."},
+            {"group", "Count by these fields, or add totals such as --sum."},
             {"explain", "Show the query's plan, and which index would help."},
             COMMON_JSON_AS_IN_PIPE,
             COMMON_NODE,
