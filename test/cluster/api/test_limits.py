@@ -107,7 +107,7 @@ CONSTANTS = {
     "Fields of a declared search": ("SEARCH_FIELDS_MAX", 1),
     "Groups of a result": ("GROUPS_MAX", 1),
     "Memory of groups without a `limit`, `having` or `count_distinct`": ("GROUPS_BYTES_MAX", 1),
-    "Memory of other groups, with their distinct values; or of a join's distinct values": ("GROUPS_LIMITED_BYTES_MAX", 1),
+    "Memory of other groups with their distinct values, or of a join's such values": ("GROUPS_LIMITED_BYTES_MAX", 1),
     "Edges of `buckets`": ("BUCKET_EDGES_MAX", 1),
     "Bytes of an edge, as JSON": ("BUCKET_EDGE_BYTES_MAX", 1),
     "Bytes of all edges": ("BUCKETS_BYTES_MAX", 1),

@@ -277,8 +277,8 @@ COMMANDS = {
     "undo": [undo],
 }
 # These only read, or change what no undo takes back: the cluster itself, tokens, and locks.
-OTHER_COMMANDS = """serve setup demo get list count sql watch lock export csv status top doctor members remove resize lead
-    upgrade token secret backup history forget inspect recover version help""".split()
+OTHER_COMMANDS = """serve setup demo get list count sql watch lock export csv status top doctor members remove resize
+    lead upgrade token secret backup history forget inspect recover version help""".split()
 
 ROUTES = {
     "POST /v1/collections": restore,
