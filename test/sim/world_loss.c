@@ -65,6 +65,8 @@ static void lose_frames(struct world *w, struct world_disk *disk) {
   struct disk_fault fault;
   struct bytes content = {0};
   find_newest_segment(files, name);
+  /* After a crash during the installation of a snapshot, the first segment comes with the next entry. */
+  if (name[0] == '\0') return;
   WORLD_CHECK(w, segment_read(fake_files_table(files), name, &visitor, &scan, &fault) == 0);
   if (tail.n == 0) return;
 
