@@ -6,7 +6,7 @@
 #include "compute/expression.h"
 #include "filter/columns.h"
 
-/* What the filters of all expressions have used so far. */
+/* The filters of a read or a patch share their limits. These are their counts so far. */
 struct if_filter_counts {
   size_t filters_n, conditions_n, values_n;
 };

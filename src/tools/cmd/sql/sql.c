@@ -78,6 +78,8 @@ static enum outcome fail(struct sql_query *query, int result) {
                 error);
     return OUTCOME_FAILED;
   }
+
+  /* The authorizer's reason says more than SQLite's "not authorized". */
   if (query->refusal != NULL || table == NULL) {
     const char *advice = "";
     if (strcmp(error, "near \"-\": syntax error") == 0)
@@ -86,6 +88,8 @@ static enum outcome fail(struct sql_query *query, int result) {
     return OUTCOME_INVALID;
   }
 
+  /* A backup leaves out the collections that the token may not read, so an unknown table may be forbidden.
+   * SQLite takes a name with a dot for a schema and a table. */
   const bool has_dot = strchr(table, '.') != NULL;
   if (!has_dot && collection_name_is_valid(slice_of(table))) {
     const enum outcome outcome = export_require_permission(&query->plan, &query->reading, slice_of(table));
