@@ -1,6 +1,8 @@
-"""The examples of the pages about the API: each command line is run, in order, on a cluster of three at
-the pages' ports, and prints what is shown."""
+"""The examples of the pages about the API: each command line is run, in order, on a cluster of three at the pages'
+ports, and prints what is shown. The guide's pages share the quickstart's cluster and shell, in the order of the index.
+Each page of the reference has an empty cluster. To run one page alone, add `-k guide-api` or `-k reference-errors`."""
 
+import re
 import socket
 from pathlib import Path
 
@@ -10,6 +12,7 @@ from pages import commands_of, open_terminal, run_page, taken
 from process import free_port
 
 ROOT = Path(__file__).resolve().parents[3]
+QUICKSTART = ROOT / "docs/quickstart.md"
 START = [
     "coracle serve --name a --http 127.0.0.1:8001 2>a.log &",
     "curl -fs -o /dev/null --retry 20 --retry-connrefused http://127.0.0.1:8001/readyz",
@@ -19,7 +22,7 @@ START = [
     "curl -fs -o /dev/null --retry 20 http://127.0.0.1:8002/readyz http://127.0.0.1:8003/readyz",
 ]
 # The pages under docs/, and the least number of commands that must be found in each.
-PAGES = {
+GUIDE = {
     "api.md": 23,
     "queries.md": 20,
     "relations.md": 5,
@@ -32,24 +35,39 @@ PAGES = {
     "transactions.md": 8,
     "recipes.md": 5,
     "terminal.md": 9,
+}
+REFERENCE = {
     "reference/cluster-api.md": 6,
     "reference/consistency.md": 2,
     "reference/errors.md": 1,
     "reference/queries.md": 4,
     "reference/transactions.md": 8,
 }
+INDEX = re.findall(r"\]\(([\w-]+\.md)\)", (ROOT / "docs/README.md").read_text())
+CASES = [
+    *(pytest.param("used", page, GUIDE[page], id=f"guide-{page}") for page in sorted(GUIDE, key=INDEX.index)),
+    *(pytest.param(page, page, least, id=page.replace("/", "-")) for page, least in REFERENCE.items()),
+]
 
 
-@pytest.mark.parametrize(("page", "least"), PAGES.items())
-def test_page(tmp_path, page, least):
-    """Goal: whoever types what a page about the API says sees what it shows, with `a` as the leader."""
-    shown = commands_of(ROOT / "docs" / page)
-    assert len(shown) >= least
-    with open_terminal(tmp_path / "here") as terminal:
-        (tmp_path / "here/docs").symlink_to(ROOT / "docs")  # for the sample shop
-        for command in START:
-            terminal.run(command)
-        run_page(terminal, shown)
+def follow_the_quickstart(terminal):
+    """Leaves its nodes running, as a reader does who goes on to the next page."""
+    end = QUICKSTART.read_text().splitlines().index("## Start over")
+    run_page(terminal, [shown for shown in commands_of(QUICKSTART) if shown.number < end])
+
+
+@pytest.fixture(scope="module")
+def reader(request, tmp_path_factory):
+    """A terminal with three nodes. Consecutive cases with the same parameter share it."""
+    folder = tmp_path_factory.mktemp("pages") / "here"
+    with open_terminal(folder) as terminal:
+        (folder / "docs").symlink_to(ROOT / "docs")  # for the sample shop, as in the quickstart's first line
+        if request.param == "used":
+            follow_the_quickstart(terminal)
+        else:
+            for command in START:
+                terminal.run(command)
+        yield terminal
 
 
 def test_the_background_between_two_commands(tmp_path):
@@ -68,3 +86,12 @@ def test_a_closed_connection_does_not_take_a_port():
         assert taken(port)
         server.accept()[0].close()
     assert not taken(port)
+
+
+# This test comes last, because its last cluster keeps the pages' ports until the module ends.
+@pytest.mark.parametrize(("reader", "page", "least"), CASES, indirect=["reader"])
+def test_page(reader, page, least):
+    """Goal: whoever types what a page about the API says sees what it shows, with `a` as the leader."""
+    shown = commands_of(ROOT / "docs" / page)
+    assert len(shown) >= least
+    run_page(reader, shown)
