@@ -117,6 +117,8 @@ def test_the_readme(tmp_path):
         reader = Reader(terminal)
         actions = {
             "# write": lambda: reader.wait_for("8001 is ready", 8001, "/readyz"),
+            "# and one on port 8003": lambda: reader.wait_for("8002 is ready", 8002, "/readyz"),
+            "# wait until": lambda: reader.wait_for("8003 is ready", 8003, "/readyz"),
             "# read": reader.wait_for_a_new_leader,
             "$ coracle undo": lambda: reader.check_items("[]"),
             "When you are done": lambda: reader.check_items('[{"id":1,"name":"oar"}]'),
