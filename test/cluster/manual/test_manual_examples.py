@@ -23,7 +23,7 @@ START = [
 ]
 # The pages under docs/, and the least number of commands that must be found in each.
 GUIDE = {
-    "api.md": 23,
+    "api.md": 33,
     "queries.md": 20,
     "relations.md": 5,
     "reports.md": 12,
@@ -37,11 +37,15 @@ GUIDE = {
     "terminal.md": 9,
 }
 REFERENCE = {
-    "reference/cluster-api.md": 6,
-    "reference/consistency.md": 2,
-    "reference/errors.md": 1,
+    "reference/cluster-api.md": 14,
+    "reference/consistency.md": 3,
+    "reference/documents.md": 16,
+    "reference/errors.md": 4,
+    "reference/limits.md": 8,
+    "reference/memory.md": 1,
+    "reference/options.md": 3,
     "reference/queries.md": 4,
-    "reference/transactions.md": 8,
+    "reference/transactions.md": 24,
 }
 INDEX = re.findall(r"\]\(([\w-]+\.md)\)", (ROOT / "docs/README.md").read_text())
 CASES = [
@@ -63,6 +67,8 @@ def reader(request, tmp_path_factory):
     with open_terminal(folder) as terminal:
         (folder / "docs").symlink_to(ROOT / "docs")  # for the sample shop, as in the quickstart's first line
         if request.param == "used":
+            assert not hasattr(request.node, "has_used_cluster"), "the guide's pages must share one cluster"
+            request.node.has_used_cluster = True
             follow_the_quickstart(terminal)
         else:
             for command in START:
@@ -89,7 +95,7 @@ def test_a_closed_connection_does_not_take_a_port():
 
 
 # This test comes last, because its last cluster keeps the pages' ports until the module ends.
-@pytest.mark.parametrize(("reader", "page", "least"), CASES, indirect=["reader"])
+@pytest.mark.parametrize(("reader", "page", "least"), CASES, indirect=["reader"], scope="module")
 def test_page(reader, page, least):
     """Goal: whoever types what a page about the API says sees what it shows, with `a` as the leader."""
     shown = commands_of(ROOT / "docs" / page)
