@@ -18,6 +18,7 @@ from urllib.parse import quote
 
 import pytest
 from client import DEADLINE_S, LOOPBACK, request, wait_until
+from pages import commands_of, open_terminal, run_page
 from process import BINARY, Process, clean_environment, free_port
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -237,6 +238,28 @@ def test_postgresql_keeps_instants_and_keys(user, psql):
 
 
 @pytest.mark.long
+def test_the_reference_on_postgresql(user, psql):
+    """Goal: its commands print what it shows. They run without a terminal, in the network of the two servers."""
+    shutil.copy(ROOT / "packaging/from-postgres.sql", user.folder)
+    examples = commands_of(ROOT / "docs/reference/postgresql.md")
+    assert len(examples) >= 9
+    printed = [(one, user.run("sh", "-c", f"{{ {one.command}\n}} 2>&1 || true")) for one in examples]
+    differences = [f"{one}\nprints\n{output}" for one, output in printed if not one.pattern().fullmatch(output)]
+    assert not differences, "\n".join(differences)
+
+
+@pytest.mark.skipif(shutil.which("sqlite3") is None, reason="not installed: sqlite3")
+def test_the_reference_on_sqlite(tmp_path):
+    """Goal: its commands print what it shows."""
+    examples = commands_of(ROOT / "docs/reference/sqlite.md")
+    assert len(examples) >= 14
+    with open_terminal(tmp_path / "here") as terminal:
+        terminal.run("coracle serve --name a --http 127.0.0.1:8001 2>a.log &")
+        terminal.run("curl -fs -o /dev/null --retry 20 --retry-connrefused http://127.0.0.1:8001/readyz")
+        run_page(terminal, examples)
+
+
+@pytest.mark.long
 @pytest.mark.skipif(shutil.which("sqlite3") is None, reason="not installed: sqlite3")
 def test_sqlite(user):
     """Goal: the same for SQLite."""
@@ -256,7 +279,10 @@ def test_sqlite(user):
         "id": LARGE, "note": TEXT, "total": Decimal("19.99"), "details": NESTED, "created": TIME, "photo": "AP8="}
 
     user.store("orders", {"id": LARGE + 1, "total": 0.01, "created": TIME})
-    assert user.follow("Export to SQLite").endswith("\n|1.0e+300\n2026-03-01|20.0\n")
+    user.store("wares", {"Price": 9}, {"Price": 1234.5})
+    assert user.follow("Export to SQLite").endswith("\n2|1234.5\n")
+    daily = "SELECT date(created) AS day, sum(total) FROM orders GROUP BY day HAVING count(*) > 1"
+    assert user.run("sqlite3", "report.db", daily) == "|1.0e+300\n2026-03-01|20.0\n"
     assert sql("report.db", "SELECT * FROM orders")[:3] == [*rows[:2], (*rows[2][:4], TIME, rows[2][5])]
 
 
@@ -285,7 +311,7 @@ def test_mongodb(user, mongodb):
     """Goal: the same for MongoDB, with each type as its canonical Extended JSON shows it."""
 
     def stored(database):
-        text = user.run("mongoexport", "--uri", f"{mongodb}/{database}", "--collection=orders", "--sort={_id:1}",
+        text = user.run("mongoexport", "--uri", f"{mongodb}/{database}", "--collection=shipments", "--sort={_id:1}",
                         "--jsonFormat=canonical")
         return [json.loads(line) for line in text.split("\n") if line]
 
@@ -299,10 +325,10 @@ def test_mongodb(user, mongodb):
          "ratio": 0.30000000000000004, "created": {"$date": TIME}, "details": NESTED,
          "photo": {"$binary": {"base64": "AP8=", "subType": "00"}}},
     ]
-    user.run("mongoimport", "--uri", f"{mongodb}/shop", "--collection=orders", "--stopOnError",
+    user.run("mongoimport", "--uri", f"{mongodb}/shop", "--collection=shipments", "--stopOnError",
              text="\n".join(map(json.dumps, documents)))
     user.follow("Import from MongoDB")
-    assert user.get("orders") == [
+    assert user.get("shipments") == [
         {"id": 1, "note": None, "created": "1960-01-01T00:00:00.000Z"},
         {"id": key, "note": TEXT + "\0", "total": Decimal("12345678901234567890.10"),
          "ratio": Decimal("0.30000000000000004"), "created": TIME, "details": NESTED, "photo": "AP8="},
@@ -315,7 +341,7 @@ def test_mongodb(user, mongodb):
     assert stored("copy") == expected
 
     user.environment["MONGODB_URI"] = f"{mongodb}/edges"
-    user.node.request("PUT", "/v1/collections/orders/1", json.dumps({"created": 0, "total": -2**63}))
+    user.node.request("PUT", "/v1/collections/shipments/1", json.dumps({"created": 0, "total": -2**63}))
     user.follow("Export to MongoDB")
     assert stored("edges")[0] == {"_id": {"$numberInt": "1"}, "created": {"$date": {"$numberLong": "0"}},
                                   "total": {"$numberLong": str(-2**63)}}
