@@ -3,22 +3,21 @@
 import { readFileSync } from 'node:fs';
 
 const BLOCK = /^```(\w*)\n([^]*?)^```$/gm;
-const FIRST_PROGRAMS = { js: 'docs/clients.md', python: 'docs/python.md' };
 
 /** The pages that have a program, by its language. */
 export const PROGRAMS = {
   js: [
     'docs/clients.md', 'docs/relations.md', 'docs/reports.md', 'docs/transactions.md', 'docs/recipes.md',
-    'docs/reference/clients.md', 'docs/reference/frameworks.md',
+    'docs/reference/clients.md', 'docs/reference/zod.md', 'docs/reference/frameworks.md',
   ],
-  python: ['docs/python.md', 'docs/reports.md', 'docs/transactions.md', 'docs/reference/python.md'],
+  // docs/reference/pydantic.md needs SQLModel, so sdk/test_model_manual.py runs it.
+  python: [
+    'docs/python.md', 'docs/reports.md', 'docs/transactions.md', 'docs/reference/python.md',
+    'docs/reference/python-validators.md',
+  ],
 };
 
-function blocksOf(page, language) {
+export function programOf(page, language) {
   const text = readFileSync(new URL(`../../../${page}`, import.meta.url), 'utf8');
-  const blocks = [...text.matchAll(BLOCK)].flatMap(([, kind, block]) => (kind === language ? [block] : []));
-  if (text.includes('continue the first program')) blocks.unshift(blocksOf(FIRST_PROGRAMS[language], language)[0]);
-  return blocks;
+  return [...text.matchAll(BLOCK)].flatMap(([, kind, block]) => (kind === language ? [block] : [])).join('');
 }
-
-export const programOf = (page, language) => blocksOf(page, language).join('');
