@@ -28,7 +28,8 @@ test('the examples compile', (t) => {
   }
   // An application also exports its model, its collections and their results.
   sources['docs_clients_md.ts'] += `
-    export { Item, items, oar, second };
+    const ofModel = [await kayaks.patch('red', { seats: increment(1) }), await kayaks.paginate({})] as const;
+    export { Kayak, kayaks, kayak, oar, second, ofModel };
     const orders = db.collection<{ lines: { sku: string; n: number }[]; acl: { readers: string[] } }>('orders');
     import { exclude } from 'coracle';
     ${patchesInText().map((patch) => `await orders.patch('a', ${patch});`).join('\n')}`;

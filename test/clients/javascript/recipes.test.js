@@ -28,11 +28,11 @@ test('the recipe for node --test', { timeout: 60000 }, async (t) => {
 
 test('a renamed collection keeps its declarations and deadlines', { timeout: 60000 }, async (t) => {
   const db = new Coracle(cluster.leader.url);
-  const [jobs, work, other] = ['jobs', 'work', 'jobs2'].map((name) => db.collection(name));
-  await jobs.index('title', { unique: true, collation: 'caseless' });
-  await jobs.schema({ required: ['title'] });
-  await jobs.declareSearch({ title: 2 }, { language: 'english' });
-  await jobs.put('a', { title: 'Row', collection: 'jobs' }, { expiresIn: 3600 });
+  const [errands, duties, other] = ['errands', 'duties', 'errands2'].map((name) => db.collection(name));
+  await errands.index('title', { unique: true, collation: 'caseless' });
+  await errands.schema({ required: ['title'] });
+  await errands.declareSearch({ title: 2 }, { language: 'english' });
+  await errands.put('a', { title: 'Row', collection: 'errands' }, { expiresIn: 3600 });
   await other.put('b', {});
 
   const block = /^## Migration: rename a collection\n[^]*?^```\n([^]*?)^```$/m.exec(page)[1];
@@ -40,14 +40,14 @@ test('a renamed collection keeps its declarations and deadlines', { timeout: 600
   const options = { cwd: newProject(t), env: { ...env, CORACLE_NODE: cluster.leader.url }, signal: t.signal };
   await promisify(execFile)('sh', ['-ec', commands], options);
 
-  assert.deepEqual(await work.list().toArray(), await jobs.list().toArray());
-  assert.ok((await work.timeLeft('a')) < 4000);
-  assert.deepEqual(await work.getSchema(), { required: ['title'] });
-  const { fields, language } = await work.getSearch();
+  assert.deepEqual(await duties.list().toArray(), await errands.list().toArray());
+  assert.ok((await duties.timeLeft('a')) < 4000);
+  assert.deepEqual(await duties.getSchema(), { required: ['title'] });
+  const { fields, language } = await duties.getSearch();
   assert.deepEqual([fields, language], [{ title: 2 }, 'english']);
-  const index = (await db.request('GET', '/v1/indexes')).body.find(({ collection }) => collection === 'work');
+  const index = (await db.request('GET', '/v1/indexes')).body.find(({ collection }) => collection === 'duties');
   assert.equal(index.collation, 'caseless');
-  await assert.rejects(work.add({ title: 'Row' }), { code: 'not_unique' });
+  await assert.rejects(duties.add({ title: 'Row' }), { code: 'not_unique' });
 });
 
 test('a field is renamed while old and new programs write', { timeout: 60000 }, async () => {

@@ -377,15 +377,15 @@ test('after a lost response, addAll() tells its own documents from others', LIMI
   assert.deepEqual([error.code, error.problem.ids], ['import_incomplete', ['own', null]]);
 });
 
-test("the manual's coracle.json is deployed by its command", LIMIT, async (t) => {
+test("the manual's file of declarations is deployed by its command", LIMIT, async (t) => {
   const page = readFileSync(new URL('../../../docs/clients.md', import.meta.url), 'utf8');
-  const [, model] = /^```js\n([^]*?)^const db/m.exec(page);
+  const [, model] = /^## Models in JavaScript[^]*?^```js\n([^]*?)^const kayaks/m.exec(page);
   const [, lines, command] = /^## Deploying a model[^]*?^```js\n([^]*?)^```[^]*?^ {4}coracle (.*)/m.exec(page);
   const cwd = newProject(t);
   await runNode(t, cwd, model + lines);
   await promisify(execFile)(process.env.CORACLE_BIN, [...command.split(' '), '--node', cluster.leader.url], { cwd });
-  const { left, created } = await new Coracle(cluster.leader.url).collection('items').add({ price: 1 });
-  assert.deepEqual([left, typeof created], [0, 'string']);
+  const { seats, created } = await new Coracle(cluster.leader.url).collection('kayaks').add({ price: 1 });
+  assert.deepEqual([seats, typeof created], [1, 'string']);
 });
 
 test('a Date that a model has read keeps its microseconds, and a model must name them', LIMIT, async (t) => {
