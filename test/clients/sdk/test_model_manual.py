@@ -1,6 +1,6 @@
 """Goal: the manual's pages on Python's models print what their comments say with pydantic 2 and SQLModel.
 
-`make test-pydantic` runs this file. With Debian's pydantic, javascript/docs_client.test.js runs the pages that need no more."""
+`make test-pydantic` runs this file. javascript/docs_client.test.js runs the pages with Debian's pydantic."""
 
 import os
 import re
