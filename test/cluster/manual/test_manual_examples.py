@@ -41,10 +41,14 @@ REFERENCE = {
     "reference/consistency.md": 3,
     "reference/documents.md": 16,
     "reference/errors.md": 4,
+    "reference/imports.md": 12,
     "reference/limits.md": 8,
     "reference/memory.md": 1,
+    "reference/moving-data.md": 31,
     "reference/options.md": 3,
-    "reference/queries.md": 4,
+    "reference/queries.md": 47,
+    "reference/references.md": 13,
+    "reference/schemas.md": 40,
     "reference/transactions.md": 24,
 }
 INDEX = re.findall(r"\]\(([\w-]+\.md)\)", (ROOT / "docs/README.md").read_text())
