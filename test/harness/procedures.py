@@ -12,8 +12,9 @@ from client import wait_until
 from pages import Shown, commands_of
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
-GUIDES = "operations.md", "monitoring.md", "security.md", "backups.md"
-PAGES = [DOCS / name for name in (*GUIDES, "reference/hosts.md", "reference/recovery.md")]
+GUIDES = "operations.md", "security.md", "backups.md", "monitoring.md"
+REFERENCES = "reference/hosts.md", "reference/security.md", "reference/recovery.md"
+PAGES = [DOCS / name for name in (*GUIDES, *REFERENCES)]
 WHERE = r"\bOn (every host|every other host|db\d(?:(?:,| and) db\d)*)(, (?:a|the) new)?(, at the same time)?"
 
 
@@ -28,6 +29,8 @@ def sections(*pages):
         ]
         for step in sorted(blocks + commands_of(page), key=lambda step: step.number):
             before = "\n".join(text.splitlines()[: step.number]).rpartition("\n\n```")[0]
+            if not text[len(before) :].startswith(("\n\n```sh\n", "\n\n```console\n")):
+                continue  # test_manual_recovery.py types the other blocks, on one host.
             heading = re.findall(r"^##+ (.*)", before, re.M)[-1]
             found.setdefault(heading, []).append((step, " ".join(before.rpartition("\n\n")[2].split())))
     return found
@@ -53,7 +56,7 @@ def follow(machines, heading, instead=("", "")):
                 host.download_upgrade()
             # The page can only have an example of a revision, and nobody is there to confirm the undo.
             output = host.type(re.sub(r"coracle undo \d+", f"coracle undo {revision} --yes", step.command))
-            revision = "".join(re.findall(r"Coracle-Change: (\d+)", output))
+            revision = "".join(re.findall(r"coracle undo (\d+)", output))
             if heading == "Set up" and (token := re.search(r"^cor_\S+$", output, re.M)):
                 host.type(f"export CORACLE_TOKEN={token[0]}")  # The page tells its reader to paste the token.
             if step.output:
