@@ -17,16 +17,22 @@ from pathlib import Path
 
 import pytest
 from machines import DEBIAN, Machines
+from pages import commands_of, open_terminal, run_page
 from procedures import follow, sections
 from process import BINARY
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE, BACKUPS, SECURITY = (ROOT / "docs" / name for name in ("operations.md", "backups.md", "security.md"))
 MONITORING, RECOVERY = ROOT / "docs/monitoring.md", ROOT / "docs/reference/recovery.md"
+KEYS = ROOT / "docs/reference/security.md"
 PAGES = [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md")), *sorted(ROOT.glob("docs/reference/*.md"))]
 
 BY_HAND = ["Set up by hand", "Make an authority", "Add TLS to a running cluster", "Connect an application"]
 ONLY_BY_HAND = {"Set up by hand", "Add TLS to a running cluster"}
+
+# These need no other host, and stand in the order of the manual's index.
+ON_ONE_HOST = ["Close a cluster", "Tokens", "Undo a mistake", "Back up", "Restore"]
+MOORING = {"id": "north", "boat": "Tern"}
 
 
 @contextlib.contextmanager
@@ -73,7 +79,7 @@ def number_in_header(host, token, name):
 def test_the_life_of_a_cluster(tmp_path, early):
     """One cluster goes through all sections in order. Those in `early` come right after the set-up, so that each later
     step meets them. In the end, both the standby and the backup have given back the first document and token."""
-    pages = PAGE, MONITORING, SECURITY, BACKUPS, RECOVERY
+    pages = PAGE, MONITORING, SECURITY, KEYS, BACKUPS, RECOVERY
     headings = [heading for heading in sections(*pages) if heading not in {*ONLY_BY_HAND, *early}]
     headings.remove("Stop the main site")  # This drill leads to the recovery, which stands on an earlier page.
     headings.insert(headings.index("From a standby"), "Stop the main site")
@@ -86,6 +92,7 @@ def test_the_life_of_a_cluster(tmp_path, early):
             follow(machines, heading)
         for name in ("db4", "db6", "db7"):
             check_document(machines[name], token)
+            assert json.loads(machines[name].type("sudo coracle get moorings north")) == MOORING
         # The cluster from the backup counts its revisions from the clock, and so repeats none of the first cluster's.
         old, new = (functools.partial(number_in_header, machines[name], token) for name in ("db4", "db7"))
         assert old("ETag") < begun_us < new("ETag")
@@ -107,6 +114,31 @@ def test_a_cluster_by_hand(tmp_path):
         check_document(machines["db4"], machines["db1"].type("cat shop.token").strip())
         machines["db1"].type("systemctl stop coracle; systemctl start coracle-backup")
         assert '"oar"' in machines["db1"].type("cat /var/lib/coracle-backup/*")
+
+
+def test_the_pages_on_the_cluster_of_the_quickstart(tmp_path):
+    """A reader with one machine leaves out `sudo`, meets no error, and keeps the quickstart's documents."""
+    quickstart = ROOT / "docs/quickstart.md"
+    end = quickstart.read_text().splitlines().index("## Start over")
+    with open_terminal(tmp_path / "here") as terminal:
+
+        def type_in(command):
+            output, status = terminal.run(f"(set -e -o pipefail; {command.replace('sudo ', '')}\n)", answer="y")
+            assert status == 0, f"{command}\n{output}"
+            return output
+
+        run_page(terminal, [shown for shown in commands_of(quickstart) if shown.number < end])
+        items, output = type_in("coracle export items | cat"), ""
+        for heading in ON_ONE_HOST:
+            for step, _ in sections()[heading]:
+                number = "".join(re.findall(r"coracle undo (\d+)", output))
+                output = type_in(re.sub(r"coracle undo \d+", f"coracle undo {number}", step.command))
+            if heading in ("Undo a mistake", "Restore"):
+                assert json.loads(type_in("coracle get moorings north --json")) == MOORING
+        assert type_in("coracle status").startswith("healthy: ")
+        assert type_in("coracle export items | cat") == items
+        (reopen,) = re.findall(r"`(coracle token set anyone .*?)` opens", SECURITY.read_text())
+        type_in(f"{reopen}; curl -f http://127.0.0.1:8001/v1/collections/items")
 
 
 def test_the_number_of_commands():
@@ -161,6 +193,7 @@ def test_variables_are_there():
     """Goal: the same of the settings in the operators' pages."""
     known = "".join(help_of(command) for command in ("serve", "status", "backup"))
     pages = PAGE, BACKUPS, MONITORING, RECOVERY, ROOT / "docs/troubleshooting.md", ROOT / "docs/reference/hosts.md"
+    pages += SECURITY, KEYS, ROOT / "docs/reference/history.md"
     text = "".join(page.read_text() for page in pages)
     for variable in re.findall(r"\bCORACLE_\w+", text):
         assert re.search(rf"\b{variable}\b", known), variable
