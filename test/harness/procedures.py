@@ -29,7 +29,7 @@ def sections(*pages):
         ]
         for step in sorted(blocks + commands_of(page), key=lambda step: step.number):
             before = "\n".join(text.splitlines()[: step.number]).rpartition("\n\n```")[0]
-            if not text[len(before) :].startswith(("\n\n```sh\n", "\n\n```console\n")):
+            if not text.startswith(("\n\n```sh\n", "\n\n```console\n"), len(before)):
                 continue  # test_manual_recovery.py types the other blocks, on one host.
             heading = re.findall(r"^##+ (.*)", before, re.M)[-1]
             found.setdefault(heading, []).append((step, " ".join(before.rpartition("\n\n")[2].split())))
