@@ -9,5 +9,9 @@
  * `not` or patterns. The schema has compiled as valid. The work is bounded, and is added to *units, which
  * starts at 0. */
 bool schema_allows_null(const struct schema *, struct json_path, size_t *units);
+/* Returns true if a valid document may become invalid when its value at the path becomes null: a rule that
+ * can apply there refuses null, or a `not` or `if` tests the field. So does a schema that is too large to
+ * search. The arguments are as above. */
+bool schema_may_refuse_null(const struct schema *, struct json_path, size_t *units);
 
 #endif

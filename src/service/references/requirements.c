@@ -12,30 +12,37 @@ enum {
 };
 
 bool reference_allows_schema(const struct exchange *x, const struct reference *r, const struct schema *schema,
-                             struct error *error) {
+                             bool is_new, struct error *error) {
   if (r->on_delete != ON_DELETE_NULL) return true;
   struct json_paths paths = {0};
-  size_t units = 0;
+  size_t units = 0, more_units = 0;
   json_paths_add(&paths, r->field);
   /* A table moves the reference of a renamed field, and has its own refusal for that of a removed one. */
   struct old_name old;
   const bool is_old = schema_find_old_name(schema, paths.paths[0].steps[0].name, &old);
   if (is_old && old.is_renamed) paths.paths[0].steps[0].name = old.new_name;
-  const bool allows_null = (is_old && !old.is_renamed) || schema_allows_null(schema, paths.paths[0], &units);
+  const bool is_removed = is_old && !old.is_renamed;
+  const char *conflict = NULL;
+  if (!is_removed && !schema_allows_null(schema, paths.paths[0], &units))
+    conflict = "does not allow null there. Make the field nullable";
+  else if (!is_removed && is_new && !x->call->is_lenient &&
+           schema_may_refuse_null(schema, paths.paths[0], &more_units))
+    conflict = "may refuse null there. Make the field nullable in every alternative, and test it in no "
+               "\"if\" or \"not\"";
   json_paths_close(&paths);
-  x->call->units += units;
-  return allows_null ||
+  x->call->units += units + more_units;
+  return conflict == NULL ||
          error_set(error, PROBLEM_REFERENCE_CONFLICT,
-                   "The reference %.*s of %.*s has on_delete=null, but the schema does not allow null there. "
-                   "Make the field nullable, or give the reference another on_delete.",
-                   (int)r->field.n, r->field.at, (int)r->collection.n, r->collection.at);
+                   "The reference %.*s of %.*s has on_delete=null, but the schema %s, or give the reference "
+                   "another on_delete.",
+                   (int)r->field.n, r->field.at, (int)r->collection.n, r->collection.at, conflict);
 }
 
 bool references_allow_schema(const struct exchange *x, struct slice collection, const struct schema *schema,
-                             struct error *error) {
+                             bool is_new, struct error *error) {
   const struct reference_list list = references_from(replica_newest_references(x->replica), collection);
   for (size_t i = 0; i < list.n; i++)
-    if (!reference_allows_schema(x, list.at[i], schema, error)) return false;
+    if (!reference_allows_schema(x, list.at[i], schema, is_new, error)) return false;
   return true;
 }
 

@@ -7,12 +7,13 @@
 #include "schema/schema.h"
 #include "store/references.h"
 
-/* With on_delete=null, the field must allow null. The schema is compiled. */
+/* With on_delete=null, the field must allow null, since a delete validates nothing. The schema is compiled.
+ * A declaration that is not new, but restored or repeated, fails only if no document can have null there. */
 bool reference_allows_schema(const struct exchange *, const struct reference *, const struct schema *,
-                             struct error *);
+                             bool is_new, struct error *);
 /* Likewise for all references of the collection. Call it in the step that proposes the schema. */
 bool references_allow_schema(const struct exchange *, struct slice collection, const struct schema *,
-                             struct error *);
+                             bool is_new, struct error *);
 
 /* Returns true if no index begins with the field. The id needs none. */
 bool reference_lacks_index(const struct exchange *, const struct reference *);

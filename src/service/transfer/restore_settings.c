@@ -186,7 +186,7 @@ static bool declare_schema(struct restored_settings *s, struct exchange *x, stru
     return error_set(
         error, PROBLEM_INVALID_SCHEMA,
         "The line must have \"extended\":\"serial\" if, and only if, its table has \"x-serial\".");
-  if (!references_allow_schema(x, collection, s->compiling, error)) {
+  if (!references_allow_schema(x, collection, s->compiling, false, error)) {
     inspection_close(&s->inspection, x->replica);
     return false;
   }

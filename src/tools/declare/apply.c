@@ -160,7 +160,8 @@ static struct reference reference_of(const struct declared *item) {
 
 static enum outcome put_reference(struct applier *a, const struct declared *item, bool is_dry_run) {
   const struct reference reference = reference_of(item);
-  const enum outcome outcome = declare_reference(a->client, a->options->timeout_ms, &reference, is_dry_run);
+  const enum outcome outcome =
+      declare_reference(a->client, a->options->timeout_ms, &reference, item->was_stored, is_dry_run);
   /* The node warns of an unknown collection, but one that the file names is no misspelling. */
   if (outcome == OUTCOME_DONE && !is_dry_run && !declarations_name_collection(a->plan->file, reference.to))
     print_reference_warnings(a->client);

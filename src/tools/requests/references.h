@@ -7,9 +7,10 @@
 
 /* Adds the references that the token may see to the set. */
 enum outcome request_references(struct client *, uint64_t timeout_ms, struct reference_set *);
-/* Declares the reference, and waits until it is verified. It prints the first orphans, if there are any. */
+/* Declares the reference, and waits until it is verified. It prints the first orphans, if there are any. A
+ * reference that was stored before skips the checks of new declarations. */
 enum outcome declare_reference(struct client *, uint64_t timeout_ms, const struct reference *,
-                               bool is_dry_run);
+                               bool was_stored, bool is_dry_run);
 /* Prints the warnings of the response that has declared a reference. */
 void print_reference_warnings(const struct client *);
 void append_reference_path(struct slice collection, struct slice field, struct bytes *out);

@@ -78,6 +78,17 @@ def test_a_field_and_its_reference_begin_and_cease_to_allow_null(node: Node) -> 
     assert "nullable" in apply(node, required | NULL, status=CONFLICT).stderr
 
 
+def test_an_undo_brings_back_a_reference_that_a_new_declaration_could_not_have(node: Node) -> None:
+    path = "cards/references/list"
+    send(node, "PUT", "cards/schema/current", 201, {"properties": {"list": {"not": {"type": "null"}}}})
+    url = f"/v1/collections/{path}?to=lists&on_delete=null"
+    assert node.request("PUT", url).status == 409
+    assert node.request("PUT", url, None, {"Prefer": "handling=lenient"}).status == 201
+    removal = node.request("DELETE", f"/v1/collections/{path}").header("coracle-revision")
+    command(node, "undo", removal, "--data-dir", node.data_dir, "--yes")
+    assert send(node, "GET", path, 200)["on_delete"] == "null"
+
+
 def test_a_wrong_file_changes_nothing(node: Node) -> None:
     for references in ([], {"a": "lists"}, {"a": {}}, {"a": {"to": "b", "on_delete": None}}, {"a.*": {"to": "b"}}):
         assert "line 1" in apply(node, {"references": references}, status=USAGE).stderr

@@ -71,6 +71,10 @@ def test_parents_must_not_expire_but_children_may(node: Node) -> None:
     ("union", {"anyOf": [{"$ref": "#/$defs/key"}, {"type": "null"}]}, True),
     ("named", {"allOf": [{"$ref": "#/$defs/key"}, {}]}, False),
     ("listed", {"enum": [1, 2]}, False),
+    ("negated", {"not": {"type": "null"}}, False),
+    ("nonzero", {"not": {"const": 0}}, True),
+    ("branched", {"if": {"type": "string"}, "then": {"minLength": 1}, "else": {"type": "integer"}}, False),
+    ("twice", {"oneOf": [{"type": ["integer", "null"]}, {"type": ["string", "null"]}]}, False),
 ])
 def test_on_delete_null_needs_a_field_that_allows_null(node: Node, name: str, rule: Any, allows: bool) -> None:
     owner = {"anyOf": [{"type": "object", "properties": {"id": rule}}, {"type": "null"}]}
@@ -81,6 +85,44 @@ def test_on_delete_null_needs_a_field_that_allows_null(node: Node, name: str, ru
     send(node, "DELETE", f"{name}/schema/current", 204)
     send(node, "PUT", reference, 200 if allows else 201)
     send(node, "PUT", f"{name}/schema/current?existing=keep", status, schema)
+
+
+INTEGER, NULLABLE = ({"properties": {"owner": {"type": types}}} for types in ("integer", ["integer", "null"]))
+
+
+@pytest.mark.parametrize("name,schema,allows", [
+    ("pattern", {"patternProperties": {"^own": {"type": "integer"}}}, False),
+    ("other-pattern", {"patternProperties": {"^x-": {"type": "string"}}}, True),
+    ("rest", {"patternProperties": {"^x-": {}}, "additionalProperties": {"type": ["integer", "string"]}}, False),
+    ("unevaluated", {"unevaluatedProperties": {"type": ["integer", "string"]}}, False),
+    ("closed", {"allOf": [NULLABLE], "unevaluatedProperties": False}, True),
+    ("alternative", {"anyOf": [INTEGER, NULLABLE | {"required": ["draft"]}]}, False),
+    ("alternatives", {"oneOf": [NULLABLE | {"required": [name]} for name in "ab"]}, True),
+    ("then", {"if": {"required": ["paid"]}, "then": INTEGER}, False),
+    ("other-then", NULLABLE | {"if": {"required": ["paid"]}, "then": {"required": ["owner"]}}, True),
+    ("tested", {"if": INTEGER, "else": {"required": ["reason"]}}, False),
+    ("dependent", {"dependentSchemas": {"a": {}, "paid": INTEGER}}, False),
+])
+def test_on_delete_null_needs_null_in_each_rule_that_may_apply(
+    node: Node, name: str, schema: Any, allows: bool
+) -> None:
+    send(node, "PUT", f"{name}/schema/current", 201, schema)
+    send(node, "PUT", f"{name}/references/owner?to=users&on_delete=null", 201 if allows else 409)
+
+
+def test_a_restore_keeps_a_reference_whose_null_a_rule_may_refuse(node: Node) -> None:
+    schema, rule = {"properties": {"owner": {"not": {"type": "null"}}}}, {"to": "users", "on_delete": "null"}
+    lines = [
+        {"coracle_backup": 10, "revision": 1, "documents": 0},
+        {"collection": "older", "schema": json.dumps(schema)},
+        {"collection": "older", "references": {"owner": rule}},
+        {"end": True, "documents": 0},
+    ]
+    backup = "".join(json.dumps(line) + "\n" for line in lines)
+    answer = node.request("POST", "/v1/collections?existing=replace", backup, {"Content-Type": "application/x-ndjson"})
+    assert answer.status == 200, answer.body
+    send(node, "PUT", "older/references/owner?to=users&on_delete=null", 200)
+    send(node, "PUT", "older/schema/current", 200, schema)
 
 
 @pytest.mark.parametrize("target,code", [
