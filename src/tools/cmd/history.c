@@ -53,7 +53,7 @@ struct listing {
   struct past_subject subject;
   const char *token; /* NULL lists the writes of all tokens */
   size_t limit;
-  struct row *rows; /* in the order of their first revisions; room for twice the limit */
+  struct row *rows; /* by their first revisions, but a sum by its last; room for twice the limit */
   size_t n;
   size_t current;   /* the row that took the last change */
   uint64_t omitted; /* the number of older rows that were removed */
@@ -103,13 +103,13 @@ static void clear_unless_equal(struct bytes *text, struct slice other) {
   if (!slice_equal(slice_of_bytes(text), other)) text->n = 0;
 }
 
-/* Sums up rows from the oldest on, until they fit the limit. */
+/* Sums up rows from the oldest on, until they fit the limit. The newest row keeps its number. */
 static void sum_up(struct listing *listing, const struct summing *summing) {
   struct row *rows = listing->rows;
   size_t kept = 0;
   for (size_t i = 0; i < listing->n; i++) {
     const bool is_too_long = listing->n - (i - kept) > listing->limit;
-    struct row *sum = is_too_long ? find_sum(rows, kept, &rows[i], summing) : NULL;
+    struct row *sum = is_too_long && i + 1 < listing->n ? find_sum(rows, kept, &rows[i], summing) : NULL;
     if (sum == NULL) {
       rows[kept++] = rows[i];
       continue;
@@ -123,6 +123,11 @@ static void sum_up(struct listing *listing, const struct summing *summing) {
     sum->documents += rows[i].documents;
     for (size_t k = 0; k < WRITE_KINDS; k++) sum->counts[k] += rows[i].counts[k];
     row_close(listing, &rows[i]);
+
+    /* The sum takes the row's place. Otherwise an older change would stand below it, and seem newer. */
+    const struct row moved = *sum;
+    memmove(sum, sum + 1, (size_t)(&rows[kept - 1] - sum) * sizeof *sum);
+    rows[kept - 1] = moved;
   }
   listing->n = kept;
 }

@@ -57,9 +57,23 @@ def test_many_changes_are_few_rows(make_cluster):
     column = re.findall(r"(?m)^ *(\S+) .*\+05:30", text)
     assert (column[0], column[3:]) == ("-", [str(drop), "-", str(last)])
     assert [str(number) for number in numbers(node, "items", "--limit", 6)] == [n for n in column if n != "-"]
-    assert f"pass --until {drop - 1}." in history(node, "items", "--limit", 2).stdout
+    assert f"pass --until {drop - 1}." in history(node, "items", "--limit", 3).stdout
     rows = changes(node, "items", "--since", drop - 1, "--until", drop)
     assert [(row["kind"], row["documents"]) for row in rows] == [("state", 1000), ("drop", 1000)]
+
+
+def test_a_short_history_keeps_its_order(make_cluster):
+    """Goal: no row stands below a newer write, and the last row has the number of the newest change."""
+    node = make_cluster(1).start().wait_leader()
+    for number in range(8):
+        line = f'{{"id":"bulk{number}"}}\n'
+        assert node.request("POST", ITEMS, line, {"Content-Type": NDJSON}).status == 200
+        newest = node.put(f"single{number}", "{}").revision
+    wait_noted(node, "items", newest)
+    for limit in 1, 2, 5, 12:
+        rows = changes(node, "items", "--limit", limit)
+        ends = [row["last_revision"] for row in rows]
+        assert ends == sorted(ends) and rows[-1]["number"] == newest, rows
 
 
 def test_all_collections_are_listed(make_cluster):
