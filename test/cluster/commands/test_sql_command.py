@@ -181,6 +181,10 @@ def test_times_without_a_schema_sort_by_their_moments(sql):
     ("o.orderedAt - orderedAt > '10 days'", "cannot add"),
     ("(SELECT max(orderedAt) - min(orderedAt) FROM orders) > 1", "cannot add"),
     ("orderedAt < date('now') + 1", "cannot add"),
+    ("(SELECT day - 1 FROM (SELECT date(orderedAt) AS day FROM orders))", "cannot add"),
+    ('(SELECT b + 1 FROM (SELECT "A" b FROM (SELECT id, max(x.orderedAt) AS a FROM orders x)))', "cannot add"),
+    ("(SELECT strftime('%Y', orderedAt) AS year FROM orders WHERE year = 2026)", "equals no number"),
+    ("(SELECT 1 FROM (SELECT o.orderedAt AS at) WHERE at > '2026-6-1')", "no ISO time"),
     ("orderedAt >= '2026-6-1'", "no ISO time"),
     ("orderedAt NOT BETWEEN '2026-05-01' AND '06/01/2026'", "no ISO time"),
     ("date(orderedAt) IN ('2026-05-02', '1.6.2026')", "no ISO time"),
@@ -193,6 +197,11 @@ def test_times_without_a_schema_sort_by_their_moments(sql):
 ])
 def test_a_form_of_other_databases_is_refused(sql, condition, words):
     assert words in sql.refusal(f"SELECT count(*) FROM orders o WHERE {condition} AND :y", "--param", "y=2026")
+
+
+def test_an_alias_of_a_number_is_no_time(sql):
+    inner = "SELECT id AS id, orderedAt > date('2000-01-01') AS late, julianday(orderedAt) day FROM orders"
+    assert sql.value(f"SELECT id + late FROM ({inner}) WHERE id = 1 AND late = 1 AND day - 1 > 0") == 2
 
 
 def test_the_remedies_work(sql):
@@ -377,6 +386,7 @@ def test_a_limited_token(make_cluster, tmp_path):
     sql.run("restore", SHOP, "--yes")
     token = sql.node.request("POST", "/v1/tokens", '{"name":"t","may":"read","collections":["orders"]}').json()["token"]
     assert sql.value("SELECT count(customerId) AS customers FROM orders", CORACLE_TOKEN=token) == 24
+    assert 'Write "orders"' in sql.refusal("SELECT count(*) FROM Orders", CORACLE_TOKEN=token)
     for name in "customers", "unknown":
         assert "may read in orders" in sql.refusal(f"SELECT * FROM orders, {name}", status=DENIED, CORACLE_TOKEN=token)
 

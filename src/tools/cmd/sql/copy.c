@@ -193,6 +193,13 @@ bool copy_check_reads(struct export_plan *plan, const struct sql_statement *stat
   for (size_t i = 0; i < plan->tables.n; i++) {
     struct export_table *table = plan->tables.at[i];
     table->is_read |= has_using || is_natural;
+    /* A partial backup does not show whether another collection has the name as the statement spells it. */
+    if (table->is_read && plan->is_partial &&
+        !statement_has_exact_word(statement, slice_of_bytes(&table->sql_name)))
+      return client_fail(plan->client,
+                         "the token reads only some collections, so the case of their names matters. Write "
+                         "\"%.*s\" if you mean that collection",
+                         NAME_OF(table->sql_name));
     for (size_t j = 0; j < table->columns.n; j++) {
       struct export_field *column = table->columns.at[j];
       column->is_read |=

@@ -11,9 +11,20 @@ struct token {
   size_t opening; /* the position of the parenthesis that it closes or stands in; 0 outside of any */
 };
 
+struct left_operand {
+  enum { OPERAND_OTHER, OPERAND_NAME, OPERAND_TIME, OPERAND_FORMATTED } kind;
+  struct slice name;
+};
+
+struct alias {
+  char *name; /* owned */
+  struct left_operand operand;
+};
+
 struct scan {
   struct sql_statement *statement;
   ARRAY_OF(struct token) tokens; /* the first is the statement's keyword */
+  ARRAY_OF(struct alias) aliases;
 };
 
 static struct slice text_at(const struct scan *s, size_t at) {
@@ -34,11 +45,6 @@ static struct sql_constant constant_at(const struct scan *s, size_t at) {
 
 /* ---- Operands ---- */
 
-struct left_operand {
-  enum { OPERAND_OTHER, OPERAND_NAME, OPERAND_TIME, OPERAND_FORMATTED } kind;
-  struct slice name;
-};
-
 static struct left_operand operand_before(const struct scan *s, size_t at) {
   /* The least and the greatest value have the type of their field. */
   do at--;
@@ -58,18 +64,48 @@ static struct left_operand operand_before(const struct scan *s, size_t at) {
   return (struct left_operand){sql_is_word(token) && !is_parameter ? OPERAND_NAME : OPERAND_OTHER, token};
 }
 
-static void add_use(struct scan *s, struct left_operand operand, enum sql_use_kind kind) {
-  if (operand.kind == OPERAND_NAME)
-    *ARRAY_PUSH(s->statement->uses) = (struct sql_use){sql_unquote(operand.name), kind};
+/* Notes the token if it names a result column that is one operand, as in SELECT date(added) AS day. */
+static void note_alias(struct scan *s, size_t at) {
+  if (!sql_is_word(text_at(s, at)) || !SQL_ONE_OF(text_at(s, at + 1), ",", "FROM", ")")) return;
+  const size_t end = at - SQL_ONE_OF(text_at(s, at - 1), "AS");
+  size_t begin = slice_is(text_at(s, end - 1), ")") ? s->tokens.at[end - 1].opening - 1 : end - 1;
+  while (slice_is(text_at(s, begin - 1), ".")) begin -= 2;
+  begin -= slice_is(text_at(s, begin - 1), ":");
+  if (SQL_ONE_OF(text_at(s, begin - 1), "SELECT", "DISTINCT", ","))
+    *ARRAY_PUSH(s->aliases) = (struct alias){sql_unquote(text_at(s, at)), operand_before(s, end)};
+}
+
+/* Returns what the name stands for, or OPERAND_OTHER if it is no alias. */
+static struct left_operand find_alias(const struct scan *s, const char *name) {
+  for (size_t i = 0; i < s->aliases.n; i++)
+    if (strcasecmp(s->aliases.at[i].name, name) == 0) return s->aliases.at[i].operand;
+  return (struct left_operand){.kind = OPERAND_OTHER};
+}
+
+/* Returns the operand behind all aliases. Scopes are not known, so each name on the way may be a field. */
+static struct left_operand follow_aliases(struct scan *s, struct left_operand operand,
+                                          const enum sql_use_kind *use) {
+  enum { DEPTH_MAX = 8 }; /* aliases can form a circle, as in SELECT day AS day */
+  for (size_t depth = 0; operand.kind == OPERAND_NAME && depth < DEPTH_MAX; depth++) {
+    char *name = sql_unquote(operand.name);
+    operand = find_alias(s, name);
+    if (use != NULL)
+      *ARRAY_PUSH(s->statement->uses) = (struct sql_use){name, *use};
+    else
+      free(name);
+  }
+  return operand;
+}
+
+static struct left_operand add_use(struct scan *s, struct left_operand operand, enum sql_use_kind kind) {
+  return follow_aliases(s, operand, &kind);
 }
 
 /* ---- The forms ---- */
 
 /* SQLite would compute with the year alone. */
 static bool check_addition(struct scan *s, size_t at) {
-  const struct left_operand operand = operand_before(s, at);
-  add_use(s, operand, SQL_ADDED);
-  return operand.kind != OPERAND_TIME ||
+  return add_use(s, operand_before(s, at), SQL_ADDED).kind != OPERAND_TIME ||
          client_fail(s->statement->client,
                      "SQLite cannot add to a time, or subtract from it. " SQL_TIME_ARITHMETIC);
 }
@@ -83,13 +119,14 @@ static bool is_time_in_other_form(struct slice text) {
 
 static bool check_compared(struct scan *s, struct left_operand operand, struct sql_constant constant) {
   struct client *client = s->statement->client;
-  if (constant.is_number && (operand.kind == OPERAND_TIME || operand.kind == OPERAND_FORMATTED))
+  const struct left_operand meant = follow_aliases(s, operand, NULL);
+  if (constant.is_number && (meant.kind == OPERAND_TIME || meant.kind == OPERAND_FORMATTED))
     return client_fail(client,
                        "a date and the result of strftime() are text, which equals no number, and is greater "
                        "than each. Write CAST(strftime('%%Y', x) AS INTEGER), or compare with text");
   if (!is_time_in_other_form(constant.text)) return true;
   add_use(s, operand, SQL_BESIDE_OTHER_TIME);
-  return operand.kind != OPERAND_TIME ||
+  return meant.kind != OPERAND_TIME ||
          client_fail(client, "a time is compared with '%.*s', which is no ISO time. " SQL_TIME_FORM,
                      (int)smaller_of(constant.text.n, 40), constant.text.at);
 }
@@ -144,7 +181,7 @@ static bool check_token(struct scan *s, size_t at) {
 }
 
 bool slips_find(struct sql_statement *statement) {
-  struct scan s = {statement, {0}};
+  struct scan s = {.statement = statement};
   const char *rest = statement->text;
   size_t opening = 0;
   for (struct slice token; (token = sql_take_token(&rest)).n > 0;) {
@@ -153,8 +190,11 @@ bool slips_find(struct sql_statement *statement) {
     if (slice_is(token, ")")) opening = s.tokens.at[opening].opening;
   }
 
+  for (size_t at = 2; at < s.tokens.n; at++) note_alias(&s, at);
   bool passes = true;
   for (size_t at = 1; at < s.tokens.n && passes; at++) passes = check_token(&s, at);
+  for (size_t i = 0; i < s.aliases.n; i++) free(s.aliases.at[i].name);
+  ARRAY_CLOSE(s.aliases);
   ARRAY_CLOSE(s.tokens);
   return passes;
 }

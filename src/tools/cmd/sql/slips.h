@@ -1,6 +1,6 @@
 /* Finds the forms that work with times and remainders in other databases, but to which SQLite gives a wrong
- * value in silence. It looks only at the tokens around an operator, so it misses an operand that is an alias
- * or a longer expression. */
+ * value in silence. It looks only at the tokens around an operator, and at those before an alias, so it
+ * misses an operand that is a longer expression. */
 #ifndef CORACLE_CMD_SQL_SLIPS_H
 #define CORACLE_CMD_SQL_SLIPS_H
 
