@@ -454,13 +454,15 @@ static bool take_place_of_nulls(struct slice *key) {
 static bool reject_place_of_nulls(const struct exchange *x, struct slice name, struct slice key,
                                   struct slice field) {
   const bool descends = slice_is_caseless(take_direction(&field), "desc") && field.at[0] != '-';
+  const bool wants_last = slice_is_caseless((struct slice){key.at + key.n - 4, 4}, "last");
   return reject_request(x, PROBLEM_INVALID_PARAMETER,
-                        "The parameter %.*s would sort by a field called \"%.*s\". An order cannot choose "
-                        "the place of null, which is the least value; documents without the field come last. "
-                        "Write sort=%s%.*s for that order. To sort by a field of that name, write its path "
-                        "as a JSON pointer.",
+                        "The parameter %.*s would sort by a field called \"%.*s\". %s Write sort=%s%.*s%s "
+                        "for that order. To sort by a field of that name, write its path as a JSON pointer.",
                         (int)name.n, name.at, (int)smaller_of(key.n, QUOTED_BYTES_MAX), key.at,
-                        descends ? "-" : "", (int)smaller_of(field.n, QUOTED_BYTES_MAX), field.at);
+                        wants_last ? "Another parameter puts null last, in all fields of the sort."
+                                   : "Null is the least value, and documents without the field come last.",
+                        descends ? "-" : "", (int)smaller_of(field.n, QUOTED_BYTES_MAX), field.at,
+                        wants_last ? "&nulls=last" : "");
 }
 
 bool foreign_query_check_order(const struct exchange *x, struct slice name, struct slice value) {

@@ -235,6 +235,7 @@ def test_a_misspelt_parameter_and_a_direction_are_corrected(node):
 def test_a_place_for_nulls_is_refused(node, query, descends):
     order = re.search(r"Write (\S+) for that order", detail(node.get(f"{POSTS}?{query}"), 400))[1]
     assert node.get(f"{POSTS}?{order}").json() == by_price(descends)
+    assert order.endswith("&nulls=last") == query.lower().endswith("last")
 
 
 @pytest.mark.parametrize("query, example", [
