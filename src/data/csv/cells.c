@@ -278,8 +278,12 @@ static bool read_declared_number(struct slice text, enum csv_decimal decimal, co
   } else if (currency != NULL && ends(text, currency)) {
     text = csv_without_last_spaces((struct slice){text.at, text.n - strlen(currency)});
   }
+  /* 00,500 may be 500 or 0.5. So it keeps its zeros, which make it no number. */
+  const size_t n = digits(text);
+  const bool may_be_grouped =
+      n < text.n && digits((struct slice){text.at + n + 1, text.n - n - 1}) == GROUP_DIGITS;
+  while (!may_be_grouped && digits(text) > 1 && *text.at == '0') skip(&text, 1);
   if (text.n == 0 || digits(text) < text.n) return read_number(text, decimal, true, out);
-  while (text.n > 1 && *text.at == '0') skip(&text, 1);
   bytes_append_slice(out, text);
   return true;
 }

@@ -188,6 +188,15 @@ def test_an_odd_number_costs_only_its_row(follower: Any) -> None:
     assert sheet.documents() == [{"id": "a"}, {"id": "b", "v": 7, "note": "x"}, {"id": "d", "note": "x"}]
 
 
+def test_a_declared_number_may_have_leading_zeros(follower: Any, tmp_path: Path) -> None:
+    sheet, file = Collection(follower, {"v": NUMBER}), tmp_path / "prices.csv"
+    file.write_text("id;v\na;00,500\nb;12\n")
+    sheet.run(file, status=1)
+    file.write_text("id;v\na;09.50\nb;-00.25\nc;12\n")
+    sheet.run(file)
+    assert [document["v"] for document in sheet.documents()] == [9.5, -0.25, 12]
+
+
 @pytest.mark.parametrize("cell", ["１２００", "١٢", "½"])
 def test_other_digits_are_never_dropped_as_words(follower: Any, tmp_path: Path, cell: str) -> None:
     sheet, file = Collection(follower, {"v": NUMBER}), tmp_path / "prices.csv"
