@@ -137,6 +137,11 @@ void table_end(struct table *table, struct bytes *out) {
   bytes_close(&table->cells);
 }
 
+bool terminal_takes_codes(int fd) {
+  const char *term = getenv("TERM");
+  return isatty(fd) && term != NULL && strcmp(term, "dumb") != 0;
+}
+
 /* ---- Progress ---- */
 
 void progress_show(struct progress *progress, uint64_t done, uint64_t total) {
@@ -144,7 +149,7 @@ void progress_show(struct progress *progress, uint64_t done, uint64_t total) {
   const uint64_t now = clock_now_ms();
   if (now < progress->next_ms) return;
   progress->next_ms = now + PROGRESS_EVERY_MS;
-  if (!isatty(STDERR_FILENO)) return;
+  if (!terminal_takes_codes(STDERR_FILENO)) return;
   progress->is_drawn = true;
   bytes_append_string(&line, "\r");
   if (total > 0) {
@@ -169,15 +174,10 @@ void progress_end(struct progress *progress) {
 
 /* ---- One text ---- */
 
-static bool is_terminal(void) {
-  const char *term = getenv("TERM");
-  return isatty(STDOUT_FILENO) && term != NULL && strcmp(term, "dumb") != 0;
-}
-
 /* Appends a line, its first `marked_n` bytes in colour where the terminal has colours. */
 static void append_marked(struct bytes *out, struct slice line, size_t marked_n, const char *colour) {
   const char *no_colour = getenv("NO_COLOR");
-  const bool has_colours = is_terminal() && (no_colour == NULL || *no_colour == '\0');
+  const bool has_colours = terminal_takes_codes(STDOUT_FILENO) && (no_colour == NULL || *no_colour == '\0');
   if (marked_n > line.n) marked_n = line.n;
   if (marked_n > 0 && has_colours) {
     bytes_append_string(out, colour);
@@ -282,7 +282,7 @@ static void give_back_terminal(const struct screen *screen) {
 void screen_open(struct screen *screen, bool in_place) {
   static const int numbers[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGTSTP, SIGWINCH};
   struct epoll_event event = {.events = EPOLLIN};
-  *screen = (struct screen){.is_terminal = in_place && is_terminal()};
+  *screen = (struct screen){.is_terminal = in_place && terminal_takes_codes(STDOUT_FILENO)};
   sigemptyset(&screen->caught);
   for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) sigaddset(&screen->caught, numbers[i]);
   sigprocmask(SIG_BLOCK, &screen->caught, NULL);

@@ -86,6 +86,9 @@ struct screen {
   size_t drawn_n; /* texts so far */
 };
 
+/* Returns true for a terminal that understands escape codes. */
+bool terminal_takes_codes(int fd);
+
 #define SCREEN_RED "\x1b[1;31m"
 #define SCREEN_GREEN "\x1b[1;32m"
 #define SCREEN_YELLOW "\x1b[1;33m"

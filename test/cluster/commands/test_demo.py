@@ -70,7 +70,7 @@ class Demo:
             stdin=writer if terminal else subprocess.DEVNULL,
             stdout=writer,
             stderr=self.errors,
-            env=clean_environment(folder) | {"TMPDIR": str(self.folder)} | environment,
+            env=clean_environment(folder) | {"TMPDIR": str(self.folder), "TERM": "xterm"} | environment,
             start_new_session=terminal,
             preexec_fn=as_from_a_terminal if terminal else as_from_a_shell,
         )

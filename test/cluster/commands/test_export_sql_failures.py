@@ -214,6 +214,13 @@ def test_a_terminal(tmp_path: Path) -> None:
     assert not any(text in terminal.text for text in ("\x1b]", "\x9b", "\u202e"))
 
 
+def test_a_dumb_terminal_gets_no_progress_bar(tmp_path: Path) -> None:
+    (tmp_path / "backup").write_text(backup_with(2))
+    terminal = Terminal(tmp_path, "export", "--format=postgresql", "--from", str(tmp_path / "backup"), TERM="dumb")
+    terminal.wait("the cluster's tokens")
+    assert terminal.end(b"")[0] == 0 and "\x1b" not in terminal.text
+
+
 def test_a_collection_that_the_token_may_not_read_is_not_empty(shared_trio: Cluster, tmp_path: Path) -> None:
     node = shared_trio.wait_leader()
     Database(node).put("boats/1", {})

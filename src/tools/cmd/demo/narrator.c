@@ -162,7 +162,7 @@ void narrator_init(struct narrator *narrator, int fd, int stop_fd) {
   *narrator = (struct narrator){
       .fd = fd,
       .stop_fd = stop_fd,
-      .colour = isatty(fd) && (no_colour == NULL || *no_colour == '\0'),
+      .colour = terminal_takes_codes(fd) && (no_colour == NULL || *no_colour == '\0'),
   };
 }
 
