@@ -34,14 +34,15 @@ static void note(struct node *node, struct index_shortages *next, struct index_s
   if (now.shortage == SHORTAGE_NONE)
     outbox_log(&node->outbox, NODE_LOG_INFO, "%s has enough memory again", now.name);
   else if (now.shortage == SHORTAGE_ARRAYS)
-    outbox_log(&node->outbox, NODE_LOG_WARN,
-               "%s lacks the memory for arrays of over %d elements: lists on this node examine all documents "
-               "that have such arrays. Add memory, or delete documents or other indexes",
-               now.name, SHORT_ARRAY_ELEMENTS_MAX);
+    outbox_log(
+        &node->outbox, NODE_LOG_WARN,
+        "%s lacks the memory for arrays of over %d elements: queries on this node examine all documents "
+        "that have such arrays. Add memory, or delete documents or other indexes",
+        now.name, SHORT_ARRAY_ELEMENTS_MAX);
   else
     outbox_log(&node->outbox, NODE_LOG_WARN,
                "%s lacks memory: %s. Add memory, or delete documents or indexes", now.name,
-               is_search ? "searches on this node get 503" : "lists on this node scan instead");
+               is_search ? "searches on this node get 503" : "queries on this node scan instead");
 }
 
 void index_shortages_log(struct node *node) {

@@ -95,7 +95,7 @@ bool filling_has_room(const struct exchange *x, const struct inspection *inspect
   if (disk.bytes > 0)
     return error_set(
         error, PROBLEM_DISK_FULL,
-        "The filling would write about %" PRIu64
+        "The backfill would write about %" PRIu64
         " MiB to the log, and the disk of %s has no space for that, or for the snapshots that would "
         "replace it. Add %" PRIu64 " MiB of disk space, or delete documents.",
         growth.log_bytes / MIB + 1, disk.node_name, disk.bytes / MIB + 1);

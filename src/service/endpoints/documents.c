@@ -343,10 +343,9 @@ static bool reject_collection_delete_filter(struct exchange *x, struct slice nam
         "Nothing was deleted: the id belongs in the path. To delete one document, send DELETE to %.*s.",
         (int)path.n, (const char *)path.data);
   else if (is_for_filtered_delete)
-    respond_problem(
-        &x->response, PROBLEM_INVALID_PARAMETER,
-        "Nothing was deleted: a delete by filter needs limit. Add limit=all for all matches, or a "
-        "number for at most that many.");
+    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                    "Nothing was deleted: a bulk delete needs limit. Add limit=all for all matches, or a "
+                    "number for at most that many.");
   else
     respond_problem(
         &x->response, PROBLEM_INVALID_PARAMETER,

@@ -199,7 +199,7 @@ static void add_member_findings(struct finding_list *out, const struct api_view 
   if (member->is_unreachable) add_link_finding(out, view, member);
   if (is_indexing_voter(member))
     add_finding(out, "indexes_building", WARNING, name,
-                "Node %s is building indexes, so its lists are slow. Wait before you stop another node.",
+                "Node %s is building indexes, so its queries are slow. Wait before you stop another node.",
                 name);
   if (!member->voter && view->report.no_vote_reason != NULL)
     add_finding(out, "no_vote", INFO, name, "Node %s has no vote: %s", name, view->report.no_vote_reason);
@@ -305,7 +305,7 @@ static void add_capacity_findings(struct finding_list *out, const struct api_vie
     if (facts->indexes_without_memory_n > 1)
       bytes_printf(&which, ", and %zu more", facts->indexes_without_memory_n - 1);
     add_finding(out, "index_unavailable", WARNING, view->name,
-                "Node %s lacks memory for %s. Lists are slower, and transactions that "
+                "Node %s lacks memory for %s. Queries are slower, and transactions that "
                 "check by it may be rejected. Add memory, or delete documents or other indexes.",
                 view->name, bytes_text(&which));
     bytes_close(&which);
@@ -438,7 +438,7 @@ static void add_table_finding(struct finding_list *out, const struct health_repo
   if (facts->unfinished_tables_n > 1)
     bytes_printf(&which, ", like %zu more,", facts->unfinished_tables_n - 1);
   add_finding(out, "table_unfinished", WARNING, NULL,
-              "%s is unfinished, so queries on its new fields are refused. Unless its filling is still "
+              "%s is unfinished, so queries on its new fields are refused. Unless its backfill is still "
               "running, run 'coracle schema --fill %s%.*s'.",
               bytes_text(&which), name.at[0] == '-' ? "-- " : "", (int)name.n, name.at);
   bytes_close(&which);

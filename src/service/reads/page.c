@@ -151,7 +151,7 @@ static bool require_reachable_offset(const struct scan *scan, struct reading *r)
     return true;
   return reading_fail(
       r,
-      "Paging by offset reaches only the first %d documents of a sorted list, but this page ends at "
+      "Paging by offset reaches only the first %d documents of a sorted query, but this page ends at "
       "%" PRIu64 ". Follow the Link header from page to page, which has no such limit, add filters, or "
       "declare one index for the filters and the order.",
       SELECTION_SORTED_MAX, end);
@@ -185,7 +185,7 @@ static bool fail_for_ambiguous_order(const struct scan_report *scan, struct read
   ambiguity_explain(&scan->ambiguity, &message);
   reading_fail(
       r,
-      "The list is ordered by a field that its range compares in another way. In the document \"%.*s\", %s",
+      "The query is ordered by a field that its range compares in another way. In the document \"%.*s\", %s",
       (int)id.n, id.at, bytes_text(&message));
   bytes_close(&message);
   return false;

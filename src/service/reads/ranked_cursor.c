@@ -20,7 +20,7 @@ bool ranked_cursor_read(const struct exchange *x, struct list_parameters *listin
       !search_cursor_read(&cursor, x->api->cursor_keys[1], after))
     return reject_request(
         x, PROBLEM_INVALID_PARAMETER,
-        "In a list with match, the parameter after must come from the previous page, and from "
+        "In a query with match, the parameter after must come from the previous page, and from "
         "a node with the same version and cluster secret. Request the first page without this "
         "parameter, then follow the Link header.");
   listing->fingerprint = cursor.fingerprint;

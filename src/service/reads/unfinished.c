@@ -23,7 +23,7 @@ static bool check_path(const struct filling_check *f, struct json_path path) {
   return error_set(
       f->error, PROBLEM_FIELD_BEING_FILLED,
       "The table %.*s is still filling %s%s%s in its old documents, so the result could be wrong. Try "
-      "again when it has finished. If the filling was interrupted, declare the schema again with "
+      "again when it has finished. If the backfill was interrupted, declare the schema again with "
       "existing=fill, or remove the schema if there is no room for that.",
       (int)f->collection.n, f->collection.at, quote, path.n > 0 ? PATH_TEXT(path) : "fields that q searches",
       quote);

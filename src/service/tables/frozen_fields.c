@@ -120,7 +120,7 @@ static void read_values(const struct frozen_fields *f, struct slice document, si
 }
 
 #define UNTIL_FINISHED                                                                                       \
-  "Try again when it has finished. If the filling was interrupted, declare the schema again with "           \
+  "Try again when it has finished. If the backfill was interrupted, declare the schema again with "          \
   "existing=fill."
 
 static bool refuse_value(const struct frozen_fields *f, struct frozen_field *field, struct error *error) {

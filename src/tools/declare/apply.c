@@ -110,7 +110,7 @@ void step_describe_filling(struct client *client, const struct document_options 
   append_old_values(check, "    ", false, out);
   struct bytes reason = {0};
   if (append_lack_of_room(check, &reason))
-    bytes_printf(out, "    warning: the filling would be refused now. %s\n", bytes_text(&reason));
+    bytes_printf(out, "    warning: the backfill would be refused now. %s\n", bytes_text(&reason));
   bytes_close(&reason);
   if (number_of(check, "violations") > 0)
     bytes_printf(out, "    warning: it rejects %s of %s documents\n", GROUPED(number_of(check, "violations")),

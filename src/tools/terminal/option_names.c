@@ -95,7 +95,8 @@ static const struct {
     {"select columns projection", "fields", "--fields chooses the fields, as in --fields id,name"},
     {"group-by groupby", "group", "--group FIELD counts the documents for each value of a field"},
     {"offset skip page", "group",
-     "a list has no offset, but 'coracle list COLLECTION --limit 25 --json | tail -n +6' skips 5 documents "
+     "this command has no offset, but 'coracle list COLLECTION --limit 25 --json | tail -n +6' skips 5 "
+     "documents "
      "and prints 20"},
     {"count count-only", "group", "'coracle count' counts documents"},
     {"prefix", "with-revision",

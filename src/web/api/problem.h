@@ -92,7 +92,7 @@ struct store_record;
     "A request with this idempotency key is in progress")                                                    \
   X(WRITE_CONFLICT, 409, "write_conflict", "The write conflicts with concurrent writes")                     \
   X(STALE_ATTEMPT, 409, "stale_attempt", "The attempt has an old stamp or number")                           \
-  X(CHANGE_INCOMPLETE, 409, "change_incomplete", "The change by filter has stopped part of the way")         \
+  X(CHANGE_INCOMPLETE, 409, "change_incomplete", "The bulk change has stopped part of the way")         \
   X(PRUNE_REFUSED, 409, "prune_refused", "The import may not delete the documents that it lacks") \
   X(DOCUMENT_CHANGED, 409, "document_changed", "The claimed document has changed since the first request")   \
   X(TRANSACTION_FAILED, 409, "transaction_failed", "An operation failed, so the transaction had no effect")  \

@@ -192,7 +192,7 @@ enum api_action read_run_again(struct exchange *x) {
 static enum api_action respond_indexes_hidden(const struct exchange *x, enum replica_verdict verdict) {
   if (verdict != REPLICA_TOO_LATE) return respond_read_failed(x, verdict);
   return respond_problem(&x->response, PROBLEM_BUSY,
-                         "This node is short of memory, so lists wait until it has applied a large "
+                         "This node is short of memory, so queries wait until it has applied a large "
                          "transaction. Try again, or ask another node.");
 }
 

@@ -224,7 +224,7 @@ FORMS = {
     "times are timestamptz, shown in the session's zone": "time",
     "dates have the type date": "date",
     "values are JSON text": "JSON text",
-    "values are jsonb, which reorders members and respells numbers": "jsonb",
+    "values are jsonb, which reorders fields and respells numbers": "jsonb",
     "some numbers keep their value, but not their spelling": "spelling",
     "null and a missing field are both NULL": "null",
 }

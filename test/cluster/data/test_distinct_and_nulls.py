@@ -190,8 +190,8 @@ def test_each_page_comes_from_the_index(db, sort, undated):
 
 def test_a_cursor_of_the_other_order_is_refused(db):
     plain, last = (result_of(db, "tasks", sort="due", limit=1, nulls=nulls)["next"] for nulls in (None, "last"))
-    assert "from a list without nulls=last" in refusal(db.read("tasks", sort="due", nulls="last", after=plain))
-    assert "from a list with nulls=last" in refusal(db.read("tasks", sort="due", after=last))
+    assert "from a query without nulls=last" in refusal(db.read("tasks", sort="due", nulls="last", after=plain))
+    assert "from a query with nulls=last" in refusal(db.read("tasks", sort="due", after=last))
 
 
 def test_claims_and_sorted_changes_take_the_dated_documents_first(db):

@@ -60,7 +60,7 @@ def test_a_read_of_one_document_is_not_told_to_drop_its_filter(cluster):
     assert send(cluster.leader, "PUT", "/v1/collections/memos/7", THEIRS).status == 201
     for condition in ({"filter": {"tenant": 1}}, {"where": ["tenant:eq=1"]}):
         answer = read(path="memos/7", **condition)
-        assert answer.status == 400 and b"Read a list with the id in its filter" in answer.body
+        assert answer.status == 400 and b"Use a query with the id in its filter" in answer.body
     for tenant in (1, 2):
         answer = read(path="memos", filter={"id": 7, "tenant": tenant})
         assert answer.status == 200 and (b"secret" in answer.body) == (tenant == 2)

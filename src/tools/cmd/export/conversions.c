@@ -165,7 +165,7 @@ static const struct {
     {CHANGE_TIME, "times are timestamptz, shown in the session's zone"},
     {CHANGE_DATE, "dates have the type date"},
     {CHANGE_JSON_TEXT, "values are JSON text"},
-    {CHANGE_JSONB, "values are jsonb, which reorders members and respells numbers"},
+    {CHANGE_JSONB, "values are jsonb, which reorders fields and respells numbers"},
     {CHANGE_SPELLING, "some numbers keep their value, but not their spelling"},
     {CHANGE_NULL, "null and a missing field are both NULL"},
 };

@@ -201,7 +201,7 @@ static const struct option OPTIONS[] = {
         .choices = CSV_UNIX_UNITS,
         .initial = "auto",
         .help = "The unit of times that are numbers since 1970. With auto, they are taken only if their size "
-                "leaves no doubt.",
+                "is unambiguous.",
     },
     {
         TEXT_OPTION("times", "COLUMN,...", offsetof(struct import_options, csv.times)),
