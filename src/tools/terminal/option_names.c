@@ -96,8 +96,7 @@ static const struct {
     {"group-by groupby", "group", "--group FIELD counts the documents for each value of a field"},
     {"offset skip page", "group",
      "this command has no offset, but 'coracle list COLLECTION --limit 25 --json | tail -n +6' skips 5 "
-     "documents "
-     "and prints 20"},
+     "documents and prints 20"},
     {"count count-only", "group", "'coracle count' counts documents"},
     {"prefix", "with-revision",
      "'coracle list COLLECTION id:prefix=TEXT' lists the documents whose ids begin with TEXT"},
