@@ -390,7 +390,8 @@ enum schema_result completer_run(struct completer *c, uint64_t pause) {
     if (*c->work >= pause) return SCHEMA_MORE;
     if (type_walk_is_at_end_of_level(walk, c->tape)) {
       const bool is_object = tape_type(c->tape, walk->levels[walk->depth - 1].container) == JSON_OBJECT;
-      if (is_object && !add_missing_fields(c)) return SCHEMA_INVALID;
+      const bool is_whole = walk->depth > 1 || !c->options.is_excerpt;
+      if (is_object && is_whole && !add_missing_fields(c)) return SCHEMA_INVALID;
       walk->depth--;
     } else if (!visit_value(c)) {
       return SCHEMA_INVALID;

@@ -63,6 +63,7 @@ struct completion {
   size_t bytes_max;  /* a document that would grow beyond this is invalid, with SCHEMA_RULE_SIZE */
   enum completion_check check;
   bool keeps_digits;    /* a time that the table would cut makes the document invalid */
+  bool is_excerpt;      /* the text has only some top-level fields; the others are not added or required */
   bool is_before_write; /* a write completes the result again, so a default of now stays missing until then */
   struct changed_paths
       *changes; /* gets the path of each change; may be NULL; must stay until the last step */

@@ -14,6 +14,41 @@ bool schema_has_independent_fields(const struct schema *s) {
   return true;
 }
 
+/* ---- Comparing two versions of a document ---- */
+
+/* Takes a field off the front of `rest`, if that begins with its bytes, up to the next field. The last one of
+ * an object has no comma, and may be the beginning of a longer number. */
+static bool skip_same_field(struct slice *rest, struct slice field, bool is_last) {
+  if (is_last || rest->n <= field.n || memcmp(rest->at, field.at, field.n) != 0) return false;
+  if (rest->at[field.n] != '"') return false; /* more white space follows */
+  *rest = (struct slice){rest->at + field.n, rest->n - field.n};
+  return true;
+}
+
+bool excerpt_of_changes(struct slice before, struct slice after, size_t bytes_max, struct bytes *out) {
+  struct json_cursor old = json_open(before), new = json_open(after);
+  struct slice name, value, old_name, old_value;
+  bytes_append_string(out, "{");
+  while (json_next_member(&new, &name, &value)) {
+    const struct slice field = {name.at, (size_t)(new.rest.at - name.at)};
+    if (skip_same_field(&old.rest, field, new.rest.n == 0)) continue;
+    if (json_next_member(&old, &old_name, &old_value)) {
+      if (!slice_equal(old_name, name)) return false;
+      if (slice_equal(old_value, value)) continue;
+    }
+
+    const struct slice changed = {name.at, (size_t)(value.at + value.n - name.at)};
+    if (out->n + changed.n > bytes_max) return false;
+    if (out->n > 1) bytes_append_string(out, ",");
+    bytes_append_slice(out, changed);
+
+    /* Mostly one field has changed, so the others need no walk. */
+    if (slice_equal(old.rest, new.rest)) old.rest.n = new.rest.n = 0;
+  }
+  bytes_append_string(out, "}");
+  return old.rest.n == 0;
+}
+
 /* ---- Comparing two schemas ---- */
 
 /* Loops over the tokens of an object's names. */

@@ -597,7 +597,7 @@ static inline enum outcome check_rule(struct schema_validator *v, struct frame *
     return check_fields(v, f);
   case KEYWORD_REQUIRED:
     /* `properties` has run before. If it has met all required fields, they need no search. */
-    if (f->n_required == rule->count) return HOLDS;
+    if (f->n_required == rule->count || (f->value == 0 && v->is_excerpt)) return HOLDS;
     return check_present(v, f, rule->operand, 0);
   case KEYWORD_DEPENDENT_REQUIRED:
   case KEYWORD_DEPENDENT_SCHEMAS:

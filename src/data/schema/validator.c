@@ -164,6 +164,7 @@ static void begin(struct schema_validator *v, const struct schema *schema,
   v->walk.depth = 0;
   v->skips_rules = skips_rules;
   v->is_part = field_type != NULL && field_type != schema_document_type(schema);
+  v->is_excerpt = false;
   v->subschema = 0;
   v->completes = false;
   v->is_too_large = false;
@@ -187,6 +188,7 @@ static void begin_completing(struct schema_validator *v, const struct schema *sc
                              const struct field_type *field_type, struct slice value,
                              const struct completion *completion) {
   begin(v, schema, field_type, value, completion->check != CHECK_ALL_RULES);
+  v->is_excerpt = completion->is_excerpt;
   if (!schema->is_strict) return;
   v->completes = true;
   /* The limit on bytes bounds the work of completing. complete() sets the limit for the rules. */

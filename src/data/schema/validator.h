@@ -80,6 +80,7 @@ struct schema_validator {
   struct type_walk walk; /* It has no field type unless the schema is strict. */
   bool skips_rules;
   bool is_part;       /* The value is less than a document. */
+  bool is_excerpt;    /* See struct completion. */
   uint32_t subschema; /* The rules begin here. */
   bool completes;
   struct completer completer;

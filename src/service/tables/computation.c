@@ -10,10 +10,16 @@
 
 enum { UNITS_PER_BYTE = 4 }; /* of reading an expression */
 
+struct known_expression {
+  const char *text; /* its place in the patch */
+  const struct expression *expression;
+};
+
 struct computation_state {
   struct path_reader reader;
   const struct computation *outer;
-  struct expressions *expressions;     /* of the operations so far; owned */
+  struct expressions *expressions; /* of the operations so far; owned */
+  ARRAY_OF(struct known_expression) known;
   const struct expression *expression; /* of the current operation, or NULL between two */
   bool has_schema_error;               /* the reader has set the error, and appended no fault */
   bool has_found_values;
@@ -89,16 +95,27 @@ static struct computation_state *new_state(const struct computation *c) {
   return s;
 }
 
-static bool begin_expression(struct computation_state *s, struct slice json, struct slice document,
-                             size_t *budget) {
+/* Returns NULL, and sets the error, if the expression is wrong. */
+static const struct expression *find_or_read(struct computation_state *s, struct slice json, size_t *budget) {
+  for (size_t i = 0; i < s->known.n; i++)
+    if (s->known.at[i].text == json.at) return s->known.at[i].expression;
+
   struct bytes fault = {0};
   s->reader.units = 0;
-  s->expression = expression_read(s->expressions, json, &s->reader, &fault);
+  const struct expression *expression = expression_read(s->expressions, json, &s->reader, &fault);
   budget_spend(budget, UNITS_PER_BYTE * json.n + s->reader.units);
-  if (s->expression == NULL && !s->has_schema_error)
+  if (expression != NULL)
+    *ARRAY_PUSH(s->known) = (struct known_expression){json.at, expression};
+  else if (!s->has_schema_error)
     error_set(s->outer->check.error, PROBLEM_INVALID_PATCH, "The value of compute is refused. %s",
               bytes_text(&fault));
   bytes_close(&fault);
+  return expression;
+}
+
+static bool begin_expression(struct computation_state *s, struct slice json, struct slice document,
+                             size_t *budget) {
+  s->expression = find_or_read(s, json, budget);
 
   /* An earlier operation may have replaced the whole document with a value that has no fields. */
   json_finder_begin(&s->finder, &s->paths, json_type(document) == JSON_OBJECT ? document : slice_of("{}"));
@@ -152,8 +169,7 @@ static enum json_patch_progress step(struct json_patch_evaluator *evaluator, str
   struct number number;
   const enum expression_result result = expression_evaluate(s->expression, &s->values, &number, budget);
   if (result == RESULT_IS_PENDING) return JSON_PATCH_MORE;
-  operand_values_clear(&s->values);
-  s->expression = NULL;
+  computation_rewind(c);
   if (result != RESULT_IS_NUMBER) {
     explain_failure(c, result);
     return JSON_PATCH_FAILED;
@@ -170,9 +186,16 @@ void computation_prepare(struct computation *c, struct path_check check, struct 
   *c = (struct computation){{step}, check, id, seed, c->state};
 }
 
-void computation_close(struct computation *c) {
+void computation_rewind(struct computation *c) {
   if (c->state == NULL) return;
   operand_values_clear(&c->state->values);
+  c->state->expression = NULL;
+}
+
+void computation_close(struct computation *c) {
+  if (c->state == NULL) return;
+  computation_rewind(c);
+  ARRAY_CLOSE(c->state->known);
   expressions_free(c->state->expressions);
   json_paths_close(&c->state->paths);
   free(c->state);

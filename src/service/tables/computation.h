@@ -12,7 +12,8 @@
 #include "tables/paths.h"
 #include "json/patch.h"
 
-/* The evaluator for one patch of one document. An all-zero struct is closed. */
+/* The evaluator for one patch. It reads each expression once, so it can serve further documents under the
+ * same schema, if the patch has succeeded and stays in place. An all-zero struct is closed. */
 struct computation {
   struct json_patch_evaluator evaluator;
   struct path_check
@@ -25,6 +26,8 @@ struct computation {
 /* Opens it, or gives it the arguments of the next call of json_patch_step(). They must last for that call. */
 void computation_prepare(struct computation *, struct path_check, struct slice id,
                          const uint8_t seed[JSON_SEED_BYTES]);
+/* Abandons the evaluation that may be under way, and keeps the expressions. */
+void computation_rewind(struct computation *);
 void computation_close(struct computation *);
 
 /* ---- The paths that a patch reads ---- */

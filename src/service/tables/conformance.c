@@ -37,6 +37,7 @@ struct known_schemas {
   struct list trials;
   uint64_t table_trials_n;        /* that have ever begun */
   struct schema_validator *spare; /* owned, or NULL */
+  struct bytes excerpt;           /* the changed fields of the last patched document; owned */
 };
 
 static void forget_schema(struct known_schema *known) {
@@ -80,6 +81,7 @@ static void close_schemas(void *state) {
     forget_schema(CONTAINER_OF(link, struct known_schema, link));
   }
   schema_validator_free(s->spare);
+  bytes_close(&s->excerpt);
 }
 
 static struct known_schemas *schemas_of(const struct exchange *x) {
@@ -342,11 +344,14 @@ uint64_t conformance_stamp_valid(const struct exchange *x, struct slice collecti
   return d.trial != NULL ? 0 : d.stamp;
 }
 
-bool conformance_judges_fields_alone(const struct exchange *x, struct slice collection) {
-  const struct known_schema *known = newest_schema(schemas_of(x), x, collection);
+static bool judges_fields_alone(const struct known_schema *known) {
   if (known == NULL || known->schema == NULL || schema_compile(known->schema, &(size_t){1}) != SCHEMA_VALID)
     return false;
   return schema_has_independent_fields(known->schema) && !schema_has_timestamps(known->schema);
+}
+
+bool conformance_judges_fields_alone(const struct exchange *x, struct slice collection) {
+  return judges_fields_alone(newest_schema(schemas_of(x), x, collection));
 }
 
 bool conformance_admit(const struct exchange *x, const struct command *c, struct error *error) {
@@ -596,6 +601,32 @@ static bool is_suspect(const struct conformance *c, const struct schema_trial *t
   return would_change && trial->changes == NULL;
 }
 
+/* Returns true if a patch has left its valid base valid and complete, as the changed fields alone show.
+ * Otherwise the whole document is checked, which also explains a violation. This work does not pause. */
+static bool has_only_valid_changes(struct known_schemas *s, const struct demands *d, const struct exchange *x,
+                                   const struct draft *draft, size_t *budget) {
+  enum { DOCUMENT_BYTES_MAX = 64 * 1024, EXCERPT_BYTES_MAX = 1024, UNITS_MAX = 8192, COMPARED_PER_UNIT = 4 };
+  if (!draft->is_patched || !draft->has_valid_base || draft->inserted_id.n > 0) return false;
+  if (d->trial != NULL || !judges_fields_alone(d->declared)) return false;
+  if (draft->text.n > DOCUMENT_BYTES_MAX || draft->base.n > DOCUMENT_BYTES_MAX) return false;
+
+  s->excerpt.n = 0;
+  budget_spend(budget, draft->text.n / COMPARED_PER_UNIT);
+  if (!excerpt_of_changes(draft->base, draft->text, EXCERPT_BYTES_MAX, &s->excerpt)) return false;
+
+  const struct completion completion = {
+      .bytes_max = x->api->document_bytes_max, .check = CHECK_ALL_RULES, .is_excerpt = true};
+  struct completed_document completed = {0};
+  size_t left = UNITS_MAX;
+  if (s->spare == NULL) s->spare = schema_validator_new(x->api->secret);
+  schema_validator_begin_completing(s->spare, d->declared->schema, slice_of_bytes(&s->excerpt), &completion);
+  const bool passes = schema_validator_step(s->spare, &left) == SCHEMA_VALID &&
+                      !schema_validator_take_completed(s->spare, &completed);
+  bytes_close(&completed.text);
+  budget_spend(budget, VALIDATION_START_UNITS + UNITS_MAX - left);
+  return passes;
+}
+
 enum schema_result conformance_step(struct conformance *c, const struct exchange *x, struct draft *draft,
                                     struct command *command, size_t *budget, struct error *error) {
   draft->awaits_base = false;
@@ -611,6 +642,12 @@ enum schema_result conformance_step(struct conformance *c, const struct exchange
     draft_close(draft);
     return SCHEMA_VALID;
   }
+  if (!conformance_is_under_way(c) && has_only_valid_changes(s, &d, x, draft, budget)) {
+    draft_close(draft);
+    command->stamp = d.stamp;
+    return SCHEMA_VALID;
+  }
+
   /* A check starts again if its document or a schema has changed since the last slice. The schema on trial
    * may also have been declared, which keeps the stamp. */
   const bool has_lost_schema = c->is_in_trial ? d.trial == NULL : d.declared == NULL;

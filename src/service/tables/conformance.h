@@ -35,6 +35,7 @@ struct draft {
   bool keeps_equal_times; /* if only timestamps differ from the base, the clock sets none */
   bool is_patched;        /* the text was computed from the base */
   bool has_base;          /* the write is conditional on the version that it replaces, or on its absence */
+  bool has_valid_base;    /* that version passes the newest schema (checked_documents.h); may be left false */
   struct slice base;      /* that version, or empty; not owned */
 
   bool awaits_base; /* for timestamps or frozen fields, the check continues only with a base */

@@ -8,6 +8,9 @@
 #include "tables/frozen_fields.h"
 #include "json/flat_merge.h"
 
+/* A patch takes so many times the memory of its text and of its document. These come from measurements. */
+enum { DOCUMENT_TIMES = 8, TABLE_DOCUMENT_TIMES = 12, PATCH_TIMES = 32 };
+
 /* ---- The request ---- */
 
 bool patch_check_is_merge(struct slice patch, const char *override_hint, struct error *error) {
@@ -72,6 +75,28 @@ bool patch_read_body(struct exchange *x, enum json_patch_kind *kind, bool *is_pl
   return false;
 }
 
+/* ---- Repeating a patch ---- */
+
+static bool is_repeated(const struct patch_input *input) {
+  return input->repeated != NULL && input->repeated->has_succeeded;
+}
+
+/* Takes a patch that has succeeded. A long one would hold much memory between its documents. */
+static void remember_patch(const struct patcher *p, const struct patch_input *input) {
+  enum { BYTES_MAX = 2048 };
+  struct repeated_patch *repeated = input->repeated;
+  if (repeated == NULL || repeated->has_succeeded || input->kind != JSON_PATCH) return;
+  if (input->patch.n > BYTES_MAX || p->binding.patch.at != input->patch.at) return;
+  repeated->has_succeeded = true;
+  repeated->memory_bytes = PATCH_TIMES * input->patch.n;
+  json_flat_patch_read(&repeated->flat, input->patch);
+}
+
+void repeated_patch_close(struct repeated_patch *repeated) {
+  computation_close(&repeated->computation);
+  *repeated = (struct repeated_patch){0};
+}
+
 /* ---- Applying a patch ---- */
 
 bool patcher_is_open(const struct patcher *p) {
@@ -90,9 +115,8 @@ static bool fits_in_memory(const struct measures *measures, size_t bytes, struct
                    "There is not enough memory for so large a patch now; try again, or PUT the document.");
 }
 
-/* The multipliers come from measurements. A table first reads the document with a validator. */
+/* A table first reads the document with a validator. */
 static size_t working_bytes(const struct exchange *x, const struct patch_input *input) {
-  enum { DOCUMENT_TIMES = 8, TABLE_DOCUMENT_TIMES = 12, PATCH_TIMES = 32 };
   const bool is_table = stored_schema_is_table(replica_newest_schema(x->replica, input->collection).body);
   return (is_table ? TABLE_DOCUMENT_TIMES : DOCUMENT_TIMES) * input->document.n +
          PATCH_TIMES * input->patch.n;
@@ -104,7 +128,8 @@ static void patcher_open(struct patcher *p, struct api *api, const struct patch_
   p->binding = (struct patch_binding){.kind = input->kind,
                                       .document = input->document,
                                       .patch = input->patch,
-                                      .is_complete = input->is_complete};
+                                      .is_complete = input->is_complete,
+                                      .is_known_to_fit = is_repeated(input)};
 }
 
 void patcher_close(struct patcher *p) {
@@ -245,11 +270,34 @@ static enum json_patch_progress finish(struct patcher *p, const struct exchange 
   return is_allowed ? JSON_PATCH_DONE : JSON_PATCH_FAILED;
 }
 
-/* Applies a bound patch in one pass. Returns false if it needs json/patch.h, or several slices. */
-static bool replace_scalars(const struct patch_binding *b, struct bytes *patched, size_t *budget) {
-  enum { BYTES_MAX = 16 * 1024, PASSED_PER_UNIT = 2 };
-  if (b->kind != JSON_MERGE_PATCH || b->document.n + b->patch.n > BYTES_MAX) return false;
-  if (json_type(b->patch) != JSON_OBJECT || json_type(b->document) != JSON_OBJECT) return false;
+/* Returns the computation for the current step. */
+static struct computation *prepare_computation(struct patcher *p, const struct exchange *x,
+                                               const struct patch_input *input, struct error *error) {
+  struct computation *c = is_repeated(input) ? &input->repeated->computation : &p->computation;
+  computation_prepare(c, (struct path_check){p->binding.held.schema, input->collection, error, NULL},
+                      input->id, x->api->secret);
+  /* An earlier attempt may have stopped in the middle of an expression. */
+  if (p->patch == NULL) computation_rewind(c);
+  return c;
+}
+
+/* Applies a bound patch without a tree. Returns false if it needs json/patch.h, or several slices. */
+static bool apply_flat(struct patcher *p, const struct exchange *x, const struct patch_input *input,
+                       struct bytes *patched, size_t *budget, struct error *error) {
+  enum { BYTES_MAX = 16 * 1024, UNITS_MAX = 32 * 1024, PASSED_PER_UNIT = 2 };
+  const struct patch_binding *b = &p->binding;
+  if (b->document.n + b->patch.n > BYTES_MAX || json_type(b->document) != JSON_OBJECT) return false;
+
+  if (is_repeated(input)) {
+    size_t left = UNITS_MAX;
+    struct computation *c = prepare_computation(p, x, input, error);
+    const bool is_applied = json_flat_patch_apply(&input->repeated->flat, b->document, &c->evaluator,
+                                                  x->api->document_bytes_max, patched, &left);
+    budget_spend(budget, UNITS_MAX - left);
+    return is_applied;
+  }
+
+  if (b->kind != JSON_MERGE_PATCH || json_type(b->patch) != JSON_OBJECT) return false;
   if (!json_replace_scalars(b->document, b->patch, patched)) return false;
   budget_spend(budget, b->patch.n + b->document.n / PASSED_PER_UNIT);
   return true;
@@ -273,26 +321,30 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
     if (bound != SCHEMA_VALID) return bound == SCHEMA_MORE ? JSON_PATCH_MORE : JSON_PATCH_FAILED;
 
     struct bytes patched = {0};
-    if (replace_scalars(&p->binding, &patched, budget)) {
+    if (apply_flat(p, x, input, &patched, budget, error)) {
       const enum json_patch_progress progress = finish(p, x, input, slice_of_bytes(&patched), result, error);
-      p->was_flat = slice_equal(slice_of_bytes(result), slice_of_bytes(&patched));
+      p->was_flat =
+          input->kind == JSON_MERGE_PATCH && slice_equal(slice_of_bytes(result), slice_of_bytes(&patched));
       bytes_close(&patched);
       return progress;
     }
+    bytes_close(&patched);
 
+    struct computation *c = prepare_computation(p, x, input, error);
     p->patch = patch_binding_start(&p->binding, x->api);
-    json_patch_set_evaluator(p->patch, &p->computation.evaluator);
+    json_patch_set_evaluator(p->patch, &c->evaluator);
     if (input->is_plain) json_patch_reject_mistakes(p->patch);
     if (input->is_plain && !x->call->is_lenient)
       json_patch_reject_dotted_names(p->patch, (struct json_patch_names){p, is_declared});
   }
   p->schema_text = stored_schema_json(replica_newest_schema(x->replica, input->collection).body);
-  computation_prepare(&p->computation,
-                      (struct path_check){p->binding.held.schema, input->collection, error, NULL}, input->id,
-                      x->api->secret);
+  prepare_computation(p, x, input, error);
   const enum json_patch_progress progress = json_patch_step(p->patch, budget);
   if (progress == JSON_PATCH_MORE) return progress;
-  if (progress == JSON_PATCH_DONE) return finish(p, x, input, json_patch_result(p->patch), result, error);
+  if (progress == JSON_PATCH_DONE) {
+    remember_patch(p, input);
+    return finish(p, x, input, json_patch_result(p->patch), result, error);
+  }
   explain_fault(p, input->kind, error);
   patcher_close(p);
   return progress;

@@ -11,7 +11,7 @@
 #include "api/job.h"
 #include "tables/computation.h"
 #include "tables/patch_binding.h"
-#include "json/patch.h"
+#include "json/patch_flat.h"
 
 enum {
   PATCH_ATTEMPTS_MAX = 16, /* after this many conflicts with other writes, a patch fails with 409 */
@@ -26,6 +26,18 @@ bool patch_read_body(struct exchange *, enum json_patch_kind *, bool *is_plain);
  * `override_hint`, which tells the client what to do if it does mean such fields. */
 bool patch_check_is_merge(struct slice patch, const char *override_hint, struct error *);
 
+/* Keeps the work on one short JSON patch from document to document. The patch must stay in place, and the
+ * caller closes this when newest_strict_schema_hash() changes. An all-zero struct is closed. */
+struct repeated_patch {
+  bool has_succeeded; /* on some document, and its binding has left it as it is; the rest is then in use */
+  struct json_flat_patch flat;
+  struct computation computation;
+  size_t memory_bytes; /* an estimate */
+};
+
+/* Call this only while no patcher is using it. */
+void repeated_patch_close(struct repeated_patch *);
+
 /* A patch and its document. Both must be validated and trimmed JSON, and stay until the patcher is closed. */
 struct patch_input {
   enum json_patch_kind kind;
@@ -33,6 +45,7 @@ struct patch_input {
   struct slice patch;
   struct slice id, document, collection;
   bool is_complete; /* the document is a stored one that its schema would not change; may be left false */
+  struct repeated_patch *repeated; /* may be NULL; not owned */
 };
 
 /* The state of applying one patch to one document. An all-zero struct is a closed patcher. */

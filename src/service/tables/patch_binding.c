@@ -283,7 +283,7 @@ enum schema_result patch_binding_step(struct patch_binding *b, const struct exch
     if (schema_is_table(b->held.schema) && !b->is_complete)
       result = complete_document(b, x->api, budget, error);
     if (result != SCHEMA_VALID) return result;
-    b->stage = PATCH_IS_READ;
+    b->stage = b->is_known_to_fit ? PATCH_IS_BOUND : PATCH_IS_READ;
   }
   if (b->stage == PATCH_IS_READ) {
     /* A patch of another type is malformed, and fails when it is applied. */

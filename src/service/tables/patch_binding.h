@@ -21,12 +21,13 @@ struct patch_operation {
   struct slice text, op, path, from, value;
 };
 
-/* Set the first four fields, and zero the others. Both texts are validated and trimmed, and stay in place.
+/* Set the first five fields, and zero the others. Both texts are validated and trimmed, and stay in place.
  */
 struct patch_binding {
   enum json_patch_kind kind;
   struct slice document, patch; /* Binding may replace them with texts that it owns. */
   bool is_complete;             /* a table need not complete the document */
+  bool is_known_to_fit;         /* an earlier binding to this schema has left the patch as it is */
 
   enum { PATCH_LOADS_SCHEMA, PATCH_COMPLETES_DOCUMENT, PATCH_IS_READ, PATCH_IS_BOUND } stage;
   struct held_schema held;

@@ -99,7 +99,8 @@ struct bulk_writer {
   uint64_t growth_bytes;     /* how much the batch enlarges the store */
   struct bytes small_copies; /* saves an allocation for each short document; it never moves; owned */
   struct patcher patcher;
-  uint64_t schema_hash; /* newest_strict_schema_hash() for the patch of the next write */
+  struct repeated_patch repeated; /* with `has_one_patch` */
+  uint64_t schema_hash;           /* newest_strict_schema_hash() for the patch of the next write */
   struct conformance conformance;
   uint64_t patch_stamp;    /* under the schema with this stamp, the values of the one patch are valid; or 0 */
   struct latches latches;  /* the latch of writes[0], if its document is busy */

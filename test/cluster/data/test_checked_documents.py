@@ -40,7 +40,7 @@ class Twins:
     def put(self, name: str, text: str) -> None:
         assert self.send("PUT", f"/{name}", lambda _: text)["status"] < 300
 
-    def patch(self, patch: Json) -> Json:
+    def patch(self, patch: Json | list[Json]) -> Json:
         return self.send("PATCH", "?id:ne=z&limit=all", lambda _: json.dumps(patch))
 
     def load(self) -> None:
@@ -71,6 +71,29 @@ def test_patches_agree(twins: Twins) -> None:
         assert (twins.patch(patch)["status"] == 200) == passes, patch
 
 
+def operation(op: str, path: str, value: object, **fields: object) -> Json:
+    return {"op": op, "path": path, "value": value, **fields}
+
+
+def test_patches_agree_if_only_their_changes_are_checked(twins: Twins) -> None:
+    fields = FIELDS | PAID | {"inner": {"type": "object", "properties": {"x": INTEGER, "y": INTEGER | {"default": 1}}}}
+    twins.declare(fields, required=["n", "m"])
+    twins.load()
+    patches: list[tuple[Json | list[Json], bool]] = [
+        ([operation("increment", "/n", 1)], True), ([operation("increment", "/m", 11)], False),
+        ([operation("increment", "/n", 0.5)], False), ([operation("increment", "/n", 1, max=4)], False),
+        ([operation("compute", "/n", {"plus": ["n", 1]}), operation("compute", "/optional", "n")], True),
+        ([operation("compute", "/n", {"times": ["m", 2]})], False), ([operation("add", "/unknown", 1)], False),
+        ([operation("add", "/at", "2026-01-01T01:00:00+01:00")], True), ([operation("add", "/inner", {})], True),
+        ({"inner": {"x": 2, "y": None}}, True), ({"inner": {"x": "2"}}, False), ({"paid": None}, True),
+        ({"m": None}, False), ([{"op": "remove", "path": "/n"}], False), ([], True)]
+    for patch, passes in patches:
+        assert (twins.patch(patch)["status"] == 200) == passes, patch
+        for name in "bc":
+            twins.send("PATCH", f"/{name}", lambda _: json.dumps(patch))
+        twins.load()
+
+
 def test_a_patch_meets_rules_that_span_fields(twins: Twins) -> None:
     rule = {"if": {"properties": {"n": {"const": 7}}}, "then": {"properties": {"m": {"maximum": 3}}}}
     twins.declare(FIELDS, "check", **rule)
@@ -90,6 +113,8 @@ def test_a_kept_document_is_still_refused(twins: Twins, fills: bool) -> None:
         assert twins.declare(tighter | PAID)["violations"] == 1
     else:
         assert failed_ids(twins.patch({"n": 7})) == ["d"]
+        assert failed_ids(twins.patch([operation("increment", "/n", 1)])) == ["d"]
+        assert twins.send("PATCH", "/d", lambda _: '{"n":7}')["status"] == 422
 
 
 @pytest.mark.parametrize("keeps_reference", [False, True])

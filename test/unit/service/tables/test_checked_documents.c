@@ -43,6 +43,11 @@ TEST(a_patch_of_scalars_checks_one_document) {
   assert_saves_work("PATCH", ITEMS "?n:eq=1&limit=all", "{\"n\":2}");
 }
 
+TEST(an_increment_checks_only_its_field) {
+  assert_saves_work("PATCH", ITEMS "?n:eq=1&limit=all",
+                    "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1}]");
+}
+
 TEST(a_new_field_checks_one_document) {
   assert_saves_work("PUT", SCHEMA "&existing=fill",
                     "{\"properties\":{" FIELDS ", \"paid\":{\"default\":false}}}");
