@@ -17,8 +17,8 @@ static bool is_container(struct slice value) {
   return value.at[0] == '{' || value.at[0] == '[';
 }
 
-/* A string may have these letters too. For a short text, memmem() takes longer to prepare than to search. */
-static bool may_have_null(struct slice container) {
+/* For a short text, memmem() takes longer to prepare than to search. */
+bool json_may_have_null(struct slice container) {
   const char *end = container.at + container.n;
   for (const char *u = container.at + 1; (u = memchr(u, 'u', (size_t)(end - u))) != NULL; u++)
     if (end - u > 2 && memcmp(u - 1, "null", strlen("null")) == 0) return true;
@@ -39,7 +39,7 @@ static enum json_flat_merge merge(struct slice document, struct slice patch, enu
   size_t given_n = 0;
   for (struct json_cursor cursor = json_open(patch); json_next_member(&cursor, &name, &value);) {
     /* An object with a null would remove a field even from an equal object. */
-    if (given_n == FIELDS_MAX || (value.at[0] == '{' && may_have_null(value))) return JSON_NOT_FLAT;
+    if (given_n == FIELDS_MAX || (value.at[0] == '{' && json_may_have_null(value))) return JSON_NOT_FLAT;
     if (repeated == REPEATED_IS_REPLACED && (is_container(value) || value.at[0] == 'n')) return JSON_NOT_FLAT;
     given[given_n++] = (struct given_field){name, value};
   }
@@ -87,5 +87,5 @@ bool json_replace_scalars(struct slice document, struct slice patch, struct byte
 }
 
 bool json_merge_is_document(struct slice patch) {
-  return !may_have_null(patch);
+  return !json_may_have_null(patch);
 }

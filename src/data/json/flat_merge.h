@@ -19,6 +19,8 @@ enum json_flat_merge json_merge_flat(struct slice document, struct slice patch, 
 /* Likewise, but appends just the bytes that json/patch.h gives, also if nothing changes. Returns false, and
  * appends nothing, if the patch needs json/patch.h. */
 bool json_replace_scalars(struct slice document, struct slice patch, struct bytes *out);
+/* Returns true if an object or array has the letters of null, which may also be in a string. */
+bool json_may_have_null(struct slice container);
 /* Returns true if merging the patch into an empty object gives the patch itself. It may miss such a patch. */
 bool json_merge_is_document(struct slice patch);
 

@@ -531,15 +531,18 @@ static void update_indexes(struct store *store, struct declared_index *indexes, 
   struct field_batch batch;
   paths.n = 0;
   batch.n = 0;
+  bool has_word_index = false;
   for (size_t i = 0; i < n; i++) {
     const unsigned trees = trees_with_id(&indexes[i], id, record == NULL);
     fields[i] = declaration_add_fields(indexes[i].declaration, trees, &paths);
+    has_word_index |= fields[i].n == 0;
     if (scan != NULL && scan->operation == m->applied_operation && scan->element_changes[i].n > 0)
       fields[i].element_changes = &scan->element_changes[i];
   }
   const bool changes_only_words =
       old != NULL && record != NULL &&
       field_values_are_untouched(&paths, store_record_body(old), store_record_body(record));
+  if (changes_only_words && !has_word_index) return;
   if (changes_only_words) paths.n = 0;
   if (scan != NULL)
     before = scan->values;

@@ -618,7 +618,7 @@ struct recent_lookup {
 };
 
 struct recent_lookups {
-  struct recent_lookup schema, counter;
+  struct recent_lookup schema, counter, references;
 };
 /* Call this once a record of the collection has been added, replaced, moved or removed. */
 void store_forget_lookups(struct store *, struct slice collection);
@@ -646,7 +646,8 @@ struct store {
   uint64_t bytes;                /* of all documents */
   uint64_t progress_bytes;       /* the part of the documents of store/progress.h in that */
   uint64_t unfinished_changes_n; /* while this is 0, a key need not be looked up among them */
-  uint64_t outdated_bytes;       /* of all documents that were replaced or deleted */
+  uint64_t ended_changes_n, ended_changes_bytes; /* of the others; each turn asks for them */
+  uint64_t outdated_bytes;                       /* of all documents that were replaced or deleted */
   uint64_t changes_n;            /* of documents; a record of `collections` has its latest as the revision */
   struct state_hash state_hash;  /* of everything that an image holds */
   struct state_hash tokens_hash; /* the part of the tokens in it */
@@ -688,6 +689,8 @@ static inline bool store_view_is_current(const struct store_view *view, const st
 
 /* Returns the hidden record of the collection's counter, or NULL. */
 struct store_record *store_counter_record(const struct store *, struct slice collection);
+/* Likewise for the references of the collection's documents. */
+struct store_record *store_references_record(const struct store *, struct slice collection);
 /* As store_get(). Here and below, `hash` is table_hash() of the collection and id. */
 struct store_record *store_find(const struct store *, uint64_t hash, struct slice collection,
                                 struct slice id);

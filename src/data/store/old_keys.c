@@ -7,10 +7,8 @@
 
 uint64_t store_forgettable_key_bytes(const struct store *store) {
   enum { PROGRESS_OVERHEAD_BYTES = 56 }; /* its record's head, and its slots in the table and the tree */
-  const struct slice ended = slice_of(CHANGES_COLLECTION);
-  const uint64_t bytes = store_idempotency_key_bytes(store);
-  if (store->progress_bytes == 0) return bytes;
-  return bytes + store_collection_bytes(store, ended) + PROGRESS_OVERHEAD_BYTES * store_count(store, ended);
+  return store_idempotency_key_bytes(store) + store->ended_changes_bytes +
+         PROGRESS_OVERHEAD_BYTES * store->ended_changes_n;
 }
 
 uint64_t store_old_keys_revision(const struct store *store, uint64_t keys_n, uint64_t revision_max) {

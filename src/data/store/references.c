@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "store/internal.h"
+#include "json/flat_merge.h"
 
 static const char *const on_delete_names[] = {
     [ON_DELETE_REFUSE] = "refuse", [ON_DELETE_CASCADE] = "cascade", [ON_DELETE_NULL] = "null"};
@@ -98,11 +99,9 @@ bool store_may_have_nulled(const struct store *store, const struct store_record 
   /* An image does not tell which references there were when its documents were written. */
   const bool has_seen_references =
       (record->is_new || record->is_replacement) && record->revision > store->references_revision;
-  if (has_seen_references &&
-      store_get(store, slice_of(REFERENCES_COLLECTION), store_record_collection(record)) == NULL)
+  if (has_seen_references && store_references_record(store, store_record_collection(record)) == NULL)
     return false;
-  const struct slice body = store_record_body(record);
-  return memmem(body.at, body.n, "null", strlen("null")) != NULL;
+  return json_may_have_null(store_record_body(record));
 }
 
 /* ---- Sets ---- */

@@ -283,9 +283,14 @@ static void count_change(struct store *store, const struct store_record *old, st
   if (slice_is(collection, SCHEMAS_COLLECTION)) store->has_had_schema = true;
   if (slice_is(collection, COUNTERS_COLLECTION)) store->has_counters = true;
   if (collection_is_hidden(collection) && collection_holds_progress(collection)) {
+    const uint64_t added_n = (uint64_t)(record != NULL) - (old != NULL);
     store->progress_bytes += change.bytes;
-    if (slice_is(collection, UNFINISHED_COLLECTION))
-      store->unfinished_changes_n += (uint64_t)(record != NULL) - (old != NULL);
+    if (slice_is(collection, UNFINISHED_COLLECTION)) {
+      store->unfinished_changes_n += added_n;
+    } else {
+      store->ended_changes_n += added_n;
+      store->ended_changes_bytes += change.bytes;
+    }
   }
   store->bytes += change.bytes;
   store->expiring.n += change.expiring;
@@ -443,8 +448,13 @@ static struct store_record *get_by_name(const struct store *store, struct recent
 }
 
 void store_forget_lookups(struct store *store, struct slice collection) {
+  struct recent_lookups *recent = store->recent;
   if (collection_is_hidden(collection))
-    store->recent->schema.name_bytes = store->recent->counter.name_bytes = 0;
+    recent->schema.name_bytes = recent->counter.name_bytes = recent->references.name_bytes = 0;
+}
+
+struct store_record *store_references_record(const struct store *store, struct slice collection) {
+  return get_by_name(store, &store->recent->references, slice_of(REFERENCES_COLLECTION), collection);
 }
 
 struct store_record *store_counter_record(const struct store *store, struct slice collection) {
