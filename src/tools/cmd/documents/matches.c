@@ -73,11 +73,12 @@ static enum outcome add_page(struct client *client, struct slice result, struct 
  * twice. */
 static enum outcome read_pages(struct client *client, const struct document_options *options,
                                const char *guard, struct matches *matches) {
+  enum { PAGE_IDS = 10000 }; /* each page may cost the node a pass over the collection */
   struct bytes fields = {0};
   struct progress progress = {0};
   enum outcome outcome;
   bytes_printf(&fields, "\"limit\":%d,\"count\":false,\"with\":\"revision\",\"fields\":\"id\",\"guard\":%s",
-               PAGE_DOCUMENTS, guard);
+               PAGE_IDS, guard);
   for (const size_t shared_n = fields.n;;) {
     struct slice result, next;
     outcome = request_read(client, options, bytes_text(&fields), &result);
