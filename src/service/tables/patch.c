@@ -77,19 +77,34 @@ bool patch_read_body(struct exchange *x, enum json_patch_kind *kind, bool *is_pl
 
 /* ---- Repeating a patch ---- */
 
+/* Call this before each document. It drops the work on another patch, or for another schema. */
+static void recognise_patch(const struct exchange *x, const struct patch_input *input) {
+  struct repeated_patch *r = input->repeated;
+  if (r == NULL || (r->text.n == 0 && input->kind != JSON_PATCH)) return;
+  const uint64_t schema_hash = newest_strict_schema_hash(x, input->collection);
+  if (input->kind != JSON_PATCH || !slice_equal(r->text, input->patch) || r->is_plain != input->is_plain ||
+      r->schema_hash != schema_hash) {
+    repeated_patch_close(r);
+    r->schema_hash = schema_hash;
+  } else if (!r->is_in_use) {
+    r->is_in_use = true;
+    r->memory_bytes = PATCH_TIMES * r->text.n;
+    json_flat_patch_read(&r->flat, r->text);
+  }
+}
+
 static bool is_repeated(const struct patch_input *input) {
-  return input->repeated != NULL && input->repeated->has_succeeded;
+  return input->repeated != NULL && input->repeated->is_in_use;
 }
 
 /* Takes a patch that has succeeded. A long one would hold much memory between its documents. */
 static void remember_patch(const struct patcher *p, const struct patch_input *input) {
   enum { BYTES_MAX = 2048 };
-  struct repeated_patch *repeated = input->repeated;
-  if (repeated == NULL || repeated->has_succeeded || input->kind != JSON_PATCH) return;
+  struct repeated_patch *r = input->repeated;
+  if (r == NULL || r->is_in_use || input->kind != JSON_PATCH) return;
   if (input->patch.n > BYTES_MAX || p->binding.patch.at != input->patch.at) return;
-  repeated->has_succeeded = true;
-  repeated->memory_bytes = PATCH_TIMES * input->patch.n;
-  json_flat_patch_read(&repeated->flat, input->patch);
+  r->text = input->patch;
+  r->is_plain = input->is_plain;
 }
 
 void repeated_patch_close(struct repeated_patch *repeated) {
@@ -127,7 +142,7 @@ static void patcher_open(struct patcher *p, struct api *api, const struct patch_
   p->api = api;
   p->binding = (struct patch_binding){.kind = input->kind,
                                       .document = input->document,
-                                      .patch = input->patch,
+                                      .patch = is_repeated(input) ? input->repeated->text : input->patch,
                                       .is_complete = input->is_complete,
                                       .is_known_to_fit = is_repeated(input)};
 }
@@ -312,6 +327,7 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
       job_unreserve(&p->memory);
       return JSON_PATCH_FAILED;
     }
+    recognise_patch(x, input);
     patcher_open(p, x->api, input);
   }
   assert(p->text_bytes == input->document.n + input->patch.n);

@@ -26,10 +26,13 @@ bool patch_read_body(struct exchange *, enum json_patch_kind *, bool *is_plain);
  * `override_hint`, which tells the client what to do if it does mean such fields. */
 bool patch_check_is_merge(struct slice patch, const char *override_hint, struct error *);
 
-/* Keeps the work on one short JSON patch from document to document. The patch must stay in place, and the
- * caller closes this when newest_strict_schema_hash() changes. An all-zero struct is closed. */
+/* Keeps the work on a short JSON patch that has succeeded, in case the next document gets the same one. The
+ * texts of all patches must stay in place until this is closed. An all-zero struct is closed. */
 struct repeated_patch {
-  bool has_succeeded; /* on some document, and its binding has left it as it is; the rest is then in use */
+  struct slice text;    /* the first copy of the patch, or empty; not owned */
+  bool is_plain;        /* see struct patch_input */
+  uint64_t schema_hash; /* newest_strict_schema_hash(); binding to that schema has left the text as it is */
+  bool is_in_use;       /* the patch has come again; only then are the other fields set */
   struct json_flat_patch flat;
   struct computation computation;
   size_t memory_bytes; /* an estimate */

@@ -233,8 +233,9 @@ bool change_require_sortable(struct exchange *, const struct change_job *);
 enum api_action change_scan_step(struct exchange *, struct change_job *, size_t *budget);
 /* Makes a candidate of the first of `matches`. */
 void change_take_collected_match(struct exchange *, struct change_job *, size_t *budget);
-/* Gives the writer a match on which it only tries the patch. */
-void change_add_trial(struct exchange *, struct change_job *, const struct store_record *);
+/* Gives the writer a match on which it only tries the patch. If it will become the candidate with `number`,
+ * the writer keeps the result. Otherwise that is 0. */
+void change_add_trial(struct exchange *, struct change_job *, const struct store_record *, uint64_t number);
 /* Makes a candidate of a document that has matched in an earlier attempt. */
 void change_add_leftover(struct exchange *, struct change_job *, const struct store_record *, size_t *budget);
 /* Gives the next candidate the current version of the document that has matched, or drops it. */

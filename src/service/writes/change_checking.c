@@ -167,7 +167,7 @@ static enum check_verdict try_patch(struct exchange *x, struct change_job *c, si
     const bool has_room = k->match->body_bytes + c->patch.n <= x->api->document_bytes_max;
     if (k->sets_plain_values && has_room && (has_no_rules || writer_knows_values_fit(w, x, k->match)))
       return CHECK_PASSES;
-    change_add_trial(x, c, k->match);
+    change_add_trial(x, c, k->match, k->reads_collected && !c->is_dry_run ? k->matches_n + 1 : 0);
   }
 
   enum writer_status status = WRITER_MORE;

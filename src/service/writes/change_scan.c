@@ -65,9 +65,10 @@ static void add_candidate(struct exchange *x, struct change_job *c, const struct
   change_update_candidate(x, c, match->revision, budget);
 }
 
-void change_add_trial(struct exchange *x, struct change_job *c, const struct store_record *match) {
+void change_add_trial(struct exchange *x, struct change_job *c, const struct store_record *match,
+                      uint64_t number) {
   assert(c->writer.only_tries && c->writer.n == 0);
-  add_write(x, c, match, 0);
+  add_write(x, c, match, number);
   /* The record is constant, apart from its count of references. */
   writer_next(&c->writer)->base = store_record_ref((struct store_record *)(uintptr_t)match);
   c->writer.stage = STAGE_HAS_BASE;

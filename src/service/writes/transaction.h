@@ -116,6 +116,7 @@ struct transaction {
   size_t at;                      /* index of the operation being patched */
   bool is_patching;               /* that operation is begun */
   struct patcher patcher;         /* applies its patch */
+  struct repeated_patch repeated; /* many operations may have the same */
   struct write_replay *replay;    /* applies its ordered writes; owned, or NULL */
   struct bytes notes;             /* of the patches that are applied (store/notes.h); owned */
   size_t validated_n;             /* number of writes that have passed their schemas */

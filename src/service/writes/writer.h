@@ -21,6 +21,7 @@
 #include "tables/patch.h"
 #include "writes/latches.h"
 #include "writes/serial_ids.h"
+#include "writes/tried_patches.h"
 
 enum { WRITER_BATCH_BYTES = 256 * 1024 }; /* a larger document gets a batch of its own */
 enum { WRITER_ENTRIES_MAX = 16 };         /* of a batch */
@@ -100,6 +101,7 @@ struct bulk_writer {
   struct bytes small_copies; /* saves an allocation for each short document; it never moves; owned */
   struct patcher patcher;
   struct repeated_patch repeated; /* with `has_one_patch` */
+  struct tried_patches tried;     /* the results of `only_tries`, for the writes that have a `line` */
   uint64_t schema_hash;           /* newest_strict_schema_hash() for the patch of the next write */
   struct conformance conformance;
   uint64_t patch_stamp;    /* under the schema with this stamp, the values of the one patch are valid; or 0 */

@@ -94,6 +94,21 @@ def test_patches_agree_if_only_their_changes_are_checked(twins: Twins) -> None:
         twins.load()
 
 
+def test_a_transaction_repeats_only_equal_patches(twins: Twins) -> None:
+    twins.declare(FIELDS)
+    twins.load()
+    twice, thrice = ([operation("compute", "/n", {"times": ["m", factor]})] for factor in (2, 3))
+
+    def commit(**patches: list[Json]) -> int:
+        operations = [{"method": "patch", "path": f"quick/{name}", "body": body} for name, body in patches.items()]
+        return twins.node.request("POST", "/v1/transactions", json.dumps({"operations": operations}).encode(),
+                                  {"Content-Type": "application/json"}).status
+
+    assert commit(a=twice, b=twice, c=twice) == 409
+    assert commit(a=twice, b=twice, d=thrice) == 200
+    assert [row["n"] for row in json.loads(twins.node.get("/v1/collections/quick").body)] == [2, 4, 3, 12]
+
+
 def test_a_patch_meets_rules_that_span_fields(twins: Twins) -> None:
     rule = {"if": {"properties": {"n": {"const": 7}}}, "then": {"properties": {"m": {"maximum": 3}}}}
     twins.declare(FIELDS, "check", **rule)

@@ -288,3 +288,51 @@ TEST(a_document_that_becomes_ambiguous_is_spared_at_any_moment) {
   }
   assert_true(spared_n > 3);
 }
+
+/* ---- The results of the trial ---- */
+
+static struct command overtaking;
+static bool has_overtaken;
+
+static const struct store_record *stored_b(const struct client *c) {
+  return store_get(replica_store(c->replica), slice_of("items"), slice_of("b"));
+}
+
+static void overtake_once(struct client *c) {
+  if (c->slices != written_at_slice || !slice_is(store_record_body(stored_b(c)), "{\"id\":\"b\",\"n\":5}"))
+    return;
+  fake_replica_write(c->replica, &overtaking);
+  has_overtaken = true;
+}
+
+/* Increments two documents, with the command at each moment before the second one is written. */
+static void assert_overtaken(struct command command, const char *expected) {
+  overtaking = command;
+  for (written_at_slice = 0, has_overtaken = true; has_overtaken; written_at_slice++) {
+    struct client c;
+    open_with(&c, "");
+    ask(&c, "PUT", ITEMS "/schema/current", JSON, quoted("{'properties':{'n':{'maximum':99}}}"));
+    ask(&c, "POST", ITEMS, NDJSON, quoted("{'id':'a','n':1}\n{'id':'b','n':5}\n"));
+    has_overtaken = false;
+    c.between = overtake_once;
+    change(&c, "{'n':{'gt':0}}", "limit=all", "[{'op':'increment','path':'/n','value':1}]");
+    if (has_overtaken) assert_true(slice_is(store_record_body(stored_b(&c)), quoted("%s", expected)));
+    client_close(&c);
+  }
+  assert_true(written_at_slice > 3);
+}
+
+TEST(a_document_that_is_written_after_its_trial_is_patched_again) {
+  assert_overtaken((struct command){.type = COMMAND_PUT,
+                                    .collection = slice_of("items"),
+                                    .id = slice_of("b"),
+                                    .body = slice_of("{\"id\":\"b\",\"n\":7}")},
+                   "{'id':'b','n':8}");
+}
+
+TEST(a_schema_that_is_declared_after_the_trial_counts) {
+  assert_overtaken((struct command){.type = COMMAND_DECLARE_SCHEMA,
+                                    .collection = slice_of("items"),
+                                    .body = slice_of("{\"properties\":{\"n\":{\"maximum\":5}}}")},
+                   "{'id':'b','n':5}");
+}
