@@ -186,7 +186,6 @@ static size_t prepare(struct store *store, struct step *steps, size_t n, uint64_
 /* Executes a step that is prepared or has failed. Returns a reference to the record for the result, or NULL.
  */
 static struct store_record *execute(struct store *store, const struct step *step, uint64_t revision) {
-  const struct document_command *c = &step->command;
   switch (step->outcome) {
   case STORE_CREATED:
     store_insert(store, step->hash, store_record_ref(step->record));
@@ -194,11 +193,14 @@ static struct store_record *execute(struct store *store, const struct step *step
   case STORE_REPLACED:
     store_replace(store, step->hash, step->current, store_record_ref(step->record));
     return step->record;
-  case STORE_DELETED:
-    if (!collection_is_hidden(c->collection))
-      deletions_add(&store->deletions, revision, c->collection, c->id, step->current->expires);
+  case STORE_DELETED: {
+    const struct slice collection = store_record_collection(step->current);
+    if (!collection_is_hidden(collection))
+      deletions_add(&store->deletions, revision, collection, store_record_id(step->current),
+                    step->current->expires);
     store_remove(store, step->hash, step->current);
     return NULL;
+  }
   case STORE_UNCHANGED:
   case STORE_EXISTS:
   case STORE_PRECONDITION_FAILED:
@@ -255,19 +257,15 @@ static bool evaluate_all(const struct store *store, struct step *steps, size_t n
   return true;
 }
 
-/* Returns the evaluated steps of a transaction whose every operation is a staged change. No record has moved
- * since the staging, so none is looked up again. */
-static struct step *resume_steps(const struct store *store, const struct command *transaction,
-                                 const struct unique_change *changes) {
-  struct step *steps = memory_alloc(transaction->operations_n * sizeof *steps);
-  struct slice left = transaction->encoded_operations;
-  struct command operation;
-  for (size_t i = 0; command_next(&left, &operation); i++) {
-    changes_prefetch(changes, i, transaction->operations_n);
-    steps[i].command = document_command_of(&operation);
-    steps[i].hash = changes[i].hash;
-    steps[i].current = changes[i].old;
-    evaluate(store, &steps[i]);
+/* Returns the evaluated steps of a transaction whose every operation is a staged change. Nothing has changed
+ * or moved since the staging, so the changes tell all that is left to do, and the steps need no command. */
+static struct step *resume_steps(const struct unique_change *changes, size_t n) {
+  struct step *steps = memory_alloc(n * sizeof *steps);
+  for (size_t i = 0; i < n; i++) {
+    const enum store_outcome if_stored = changes[i].old != NULL ? STORE_REPLACED : STORE_CREATED;
+    steps[i] = (struct step){.hash = changes[i].hash,
+                             .current = changes[i].old,
+                             .outcome = changes[i].record != NULL ? if_stored : STORE_DELETED};
   }
   return steps;
 }
@@ -304,6 +302,8 @@ static int execute_all(struct store *store, struct step *steps, size_t n, bool s
     struct store_operation *operation = &result->operations[i];
     operation->outcome = steps[i].outcome;
     store->indexes.applied_operation = i;
+    /* A resumed step has not read its document yet, and the next line needs the length of that. */
+    if (i + 2 * CHANGES_AHEAD < n) memory_prefetch(steps[i + 2 * CHANGES_AHEAD].current);
     if (i + CHANGES_AHEAD < n) prefetch_replaced(store, &steps[i + CHANGES_AHEAD]);
     if (is_done || i == failed) operation->record = execute(store, &steps[i], result->revision);
   }
@@ -326,8 +326,7 @@ static int apply_transaction(struct store *store, const struct command *transact
                              struct store_result *result) {
   const size_t n = transaction->operations_n;
   const struct unique_change *staged = staged_changes(store, n);
-  struct step *steps =
-      staged != NULL ? resume_steps(store, transaction, staged) : begin_steps(store, transaction);
+  struct step *steps = staged != NULL ? resume_steps(staged, n) : begin_steps(store, transaction);
   struct unique_change *changes = memory_alloc(n * sizeof *changes);
   int error = CORACLE_EMALFORMED;
   if (staged != NULL || evaluate_all(store, steps, n))
