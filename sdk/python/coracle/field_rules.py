@@ -15,6 +15,7 @@ from .arguments import Fields, _wrong
 from .layouts import _Layout, _layout_of
 from .names import _holder_of, _Steps, _steps
 from .paths import _Path
+from .read_objects import _masked_models
 
 
 class _FieldRules:
@@ -24,6 +25,8 @@ class _FieldRules:
     def __init__(self, model: Any = None, derived: Fields = None, masked: Fields = None) -> None:
         self.model = model
         self.derived, self.masked = self._parse("derived", derived), self._parse("masked", masked)
+        if self.masked:
+            _masked_models.add(model)
         for one, other in itertools.product(self.derived, self.masked):
             if one[:len(other)] == other[:len(one)]:
                 raise ValueError(

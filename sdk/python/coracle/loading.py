@@ -18,6 +18,7 @@ from typing import Any, Final, Literal, TypeVar, Union, get_args, get_origin, ge
 from .errors import Document
 from .layouts import _as_input, _layout_of
 from .models import _dump_model, _is_model, _key_text, _pydantic_dumps, _with_own_forms
+from .read_objects import _masked_models, _note_read
 from .sqlmodels import _converted_column, _load_sql_table
 
 _UNIONS = (Union, getattr(types, "UnionType", Union))  # Python 3.9 has no `int | None`.
@@ -37,7 +38,7 @@ def _has_id_alias(model: type) -> bool:
 
 @functools.lru_cache(maxsize=1024)
 def _takes_stored_documents(model: Any) -> bool:
-    """Tells whether it is a model of pydantic 2 that needs none of the steps of _load_document()."""
+    """Tells whether it is a model of pydantic 2 that needs none of the steps of _load_adapted()."""
     if not hasattr(model, "model_validate") or model.model_config.get("extra") == "forbid":
         return False
     return _layout_of(model).takes_stored_form and not _has_id_alias(model)
@@ -47,8 +48,11 @@ def _load_document(model: Any, document: Any) -> Any:
     """Returns the document as an instance of the model, if there are both."""
     if model is None or document is None:
         return document
-    if _takes_stored_documents(model):
-        return _validate(model, document)
+    instance = _validate(model, document) if _takes_stored_documents(model) else _load_adapted(model, document)
+    return _note_read(instance) if model in _masked_models else instance
+
+
+def _load_adapted(model: Any, document: Any) -> Any:
     if hasattr(model, "model_validate"):
         extra = model.model_config.get("extra")
     elif hasattr(model, "parse_obj"):

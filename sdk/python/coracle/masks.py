@@ -1,7 +1,9 @@
 """The option `masked`: a field keeps its stored value, unless the program assigns another.
 
-A mask stands for the stored value only at the path where a read has shown it. Anywhere else the write is refused. So it
-is if a new value is a mask already: a constructor runs the validators, and an instance may come from another document.
+A mask stands for the stored value only at the path where a read has shown it, and only in a dict or in an instance that
+a read has made. Anywhere else the write is refused. So it is if a new value is a mask already: a constructor runs the
+validators, and an instance may come from another document.
+
 If only a serializer masks a value, the instance still has the real one, which is stored."""
 
 from __future__ import annotations
@@ -145,26 +147,31 @@ class _Serialized(NamedTuple):
 
 def _masked_attributes(rules: _FieldRules, instance: object, dump: Any) -> dict[_Path, Any]:
     """Returns the single values of the masked fields as the instance has them, by their paths in its dump."""
-    found: dict[_Path, Any] = {}
+    return {path: value for path, (value, _) in _held_values(rules, instance, dump).items()}
 
-    def visit(value: Any, form: Any, path: _Path) -> None:
+
+def _held_values(rules: _FieldRules, instance: object, dump: Any) -> dict[_Path, tuple[Any, object]]:
+    """Like _masked_attributes(), but each value comes with the innermost instance around it, or None."""
+    found: dict[_Path, tuple[Any, object]] = {}
+
+    def visit(value: Any, form: Any, path: _Path, holder: object) -> None:
         value = value.get_secret_value() if hasattr(value, "get_secret_value") else value
         children: dict[Any, Any] = {}
         if type(value) in _SCALARS:
             if form is not _ABSENT and rules.is_masked(path):
-                found[path] = value
+                found[path] = value, holder
         elif isinstance(value, (list, tuple)) and isinstance(form, list) and len(value) == len(form):
             children = dict(enumerate(value))
         elif isinstance(value, Mapping):
             children = {_key_text(key): child for key, child in value.items()}
         elif _is_model(type(value)):
-            values, layout = _fields_of(value), _layout_of(type(value))
+            holder, values, layout = value, _fields_of(value), _layout_of(type(value))
             values = vars(value) | values if layout.sql_table else values  # It stores its excluded columns too.
             children = {field.stored: values[field.name] for field in layout.own_fields if field.name in values}
         for step, child in children.items():
-            visit(child, _value_at(form, (step,)), (*path, step))
+            visit(child, _value_at(form, (step,)), (*path, step), holder)
 
-    visit(instance, dump, ())
+    visit(instance, dump, (), None)
     return found
 
 
@@ -200,22 +207,22 @@ def _refuse_new_masks(rules: _FieldRules, old: Document, new: Document, shown: C
             raise _new_mask_error(rules, path)
 
 
-def _refuse_blank_masks(rules: _FieldRules, new: Document, shown: Callable[[Document], Any]) -> None:
-    """Takes a new document from an instance. Raises if it has None or an empty text where a read would show that for
-    a real value too, since a constructor or a read may then have dropped one."""
-    for path, blank in _leaves(new):
-        if blank in (None, "") and rules.is_masked(path):
-            # Digits also fit a field for numbers.
-            if _value_at(shown(_with_values(new, {path: "77777777"})), path) == blank:
-                raise _new_mask_error(rules, path)
+def _values_with_same_mask(value: object) -> list[object]:
+    """Returns values that a read is likely to show as this blank or number, if that is a mask."""
+    if value in (None, ""):
+        return ["77777777"]  # Digits also fit a field for numbers.
+    if isinstance(value, (int, float)) and not isinstance(value, bool):
+        return [value + 1, value - 1, value + 10 ** 9]  # A mask may cap a number, round it, or keep its last digits.
+    return []
 
 
 def _new_mask_error(rules: _FieldRules, path: _Path) -> ValueError:
     return ValueError(
         f'The new "{".".join(_rule_path(rules.model, path))}" is a mask of {rules.model.__name__}, so nothing was '
         "written. A constructor and a read both mask the value. Give the real one in a dict, or assign it to the "
-        "instance. To copy or move a document, use the collection without its model. To store only the mask, name the "
-        "field in derived."
+        "instance. To keep the stored one, use patch(), or change the instance that you have read, and no copy of it. "
+        "To copy or move a document, use the collection without its model. To store only the mask, name the field in "
+        "derived."
     )
 
 

@@ -42,7 +42,7 @@ class _CollectionPatch(_EncodedPatch):
         _require_patch(changes)
         self._db, self._rules, self._is_table = db, rules, is_table
         self.simple_names: set[str] | None = None  # A simple patch changes only these top-level fields.
-        self._computes = False
+        self._computes, self._given = False, None
         if rules.is_plain and _is_simple_patch(rules.model, changes):
             self.simple_names, self._keeps_readable = set(changes), True
             super().__init__(changes)
@@ -56,6 +56,8 @@ class _CollectionPatch(_EncodedPatch):
             if _may_remove_fields(changes):
                 changes = _with_nulls(model, changes)
         self._changes = _dump_in_patch(db, model, changes, is_table)
+        if rules.masked:
+            self._given = changes  # It still has its instances.
         super().__init__(self._changes)
         if isinstance(self.body, list):
             self._encode_computations(self.body, is_json_patch)
@@ -108,7 +110,11 @@ class _CollectionPatch(_EncodedPatch):
 
     def body_for(self, id: object, stored: Document | None, completed: Document | None = None) -> object:
         """Returns the body whose result the model has checked. It is right only while the document is `stored`."""
-        corrected = _checked_patch(self._db, self._rules, _name(id), stored, _applier(self._db, self), completed)
+        apply = _applier(self._db, self)
+        corrected = _checked_patch(self._db, self._rules, _name(id), stored, apply, completed)
+        if self._given is not None:
+            old = _StoredDocument(self._db, self._rules, id, stored, completed)
+            old.require_real_values(self._given, apply(stored or {"id": _name(id)}))
         return self.body if corrected is None else corrected
 
     async def body_for_new(self, collection: str, id: object) -> object:

@@ -42,8 +42,8 @@ from .field_rules import _FieldRules, _rule_path
 from .layouts import _Layout, _layout_of
 from .loading import _load_document
 from .masks import (
-    _Serialized, _masked_attributes, _refuse_blank_masks, _refuse_masked_assignments, _refuse_new_masks,
-    _serialized_values, _with_masked_values,
+    _Serialized, _held_values, _masked_attributes, _new_mask_error, _refuse_masked_assignments, _refuse_new_masks,
+    _serialized_values, _values_with_same_mask, _with_masked_values,
 )
 from .merges import _given_fields, _is_unset, _Merge
 from .models import _attempt
@@ -53,6 +53,7 @@ from .patch_values import _decimal_texts_in
 from .paths import _ABSENT, _Path, _is_within, _leaves, _value_at, _with_missing_fields, _with_values, _without_values
 from .places import _altered_paths, _place_at, _places_of_fields
 from .queries import _document_path
+from .read_objects import _was_read
 from .replays import _completed_document
 from .round_trips import _dump_and_misreads, _facts_of, _Misread, _raise_misread
 from .shapes import _shape_of_model
@@ -179,8 +180,6 @@ class _GivenDocument:
     ) -> Document:
         """`instance` has the `fields`. If it is made of objects that `stored` has shown, those can be followed."""
         stored.require_excluded(self._excluded)
-        if self.is_instance and self._rules.masked:
-            stored.require_real_values(fields)
         fields = stored.without_serializers(stored.with_columns(fields, self._unset_columns), self._serialized)
         try:
             document = stored.replaced(fields, instance, self.text_fields, gives)
@@ -188,6 +187,7 @@ class _GivenDocument:
             if self._misreads:  # The client's own forms have caused the error.
                 _raise_misread(self._misreads[0])
             raise
+        stored.require_real_values(self._document, fields, gives)
 
         # A misread does not count if the value is unchanged, and so keeps its stored form.
         if self._misreads:
@@ -328,10 +328,28 @@ class _StoredDocument:
                     "Change it with patch()."
                 )
 
-    def require_real_values(self, fields: Document) -> None:
-        """Takes those of an instance. In a stored document, a blank mask stands for the stored value."""
-        if not self._stored and self._layout.alters_values:
-            _refuse_blank_masks(self._rules, fields, self._shown)
+    def require_real_values(self, given: object, document: Document, gives: _Gives | None = None) -> None:
+        """Raises if an instance within `given` may have masked a new value. `document` has the values of `given`."""
+        def shows(other: object, path: _Path) -> bool:
+            shown = self._shown(_with_values(document, {path: other}))
+            return bool(_value_at(shown, path) == _value_at(document, path))
+
+        if not (self._rules.masked and self._layout.alters_values):
+            return
+        before = self._before  # update() knows its own objects, even if they cannot be noted as read.
+        own = {id(each) for each in (before.instance, *before.elements.values())}
+        for path, (value, holder) in _held_values(self._rules, given, document).items():
+            stored = _value_at(self._stored, path)
+            # A dict masks nothing, and without_serializers() takes care of a value that its dump changes.
+            if holder is None or value == stored or value != _value_at(document, path) or (gives and not gives(path)):
+                continue
+            is_read = id(holder) in own or _was_read(holder)
+            if is_read and stored is not _ABSENT and value == _value_at(before.dump, path):
+                continue
+            has_old_mask = not is_read and stored is not _ABSENT and shows(stored, path)
+            is_shared = any(shows(other, path) for other in _values_with_same_mask(value))
+            if has_old_mask or (is_shared and shows(value, path)):
+                raise _new_mask_error(self._rules, path)
 
     def with_columns(self, fields: Document, names: list[str]) -> Document:
         """Returns the fields with the stored values of these columns."""

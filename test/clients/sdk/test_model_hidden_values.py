@@ -166,7 +166,7 @@ CONTACTS = [{"name": "Bob", "phone": "1"}, {"name": "Ada", "phone": "2"}, {"name
 @pytest.mark.parametrize("change, phones", [
     pytest.param(lambda old: [old[0], setting(name="Cy")(old[1]), old[2]], "1 2 3", id="rename"),
     pytest.param(lambda old: [setting(phone="4")(old[0]), *old[1:]], "4 2 3", id="assign"),
-    pytest.param(lambda old: [replace(each) for each in old], "1 2 3", id="copies"),
+    pytest.param(lambda old: [replace(each) for each in old], None, id="copies"),
     pytest.param(lambda old: [setting(phone="4")(Contact("Cy", ""))], "4", id="no_mask_stays"),
     pytest.param(lambda old: [*old, setting(phone="4")(Contact("Cy", ""))], None, id="append"),
     pytest.param(lambda old: [setting(phone="4")(Contact("Ada", "")), *old], None, id="insert"),
@@ -181,7 +181,7 @@ def test_elements_keep_their_own_values(of, plain, change, phones):
     with suppress(ValueError):
         of(Team).update("a", lambda team: Team(change(team.contacts)))
     assert plain.get("a")["contacts"] == CONTACTS
-    with nullcontext() if phones else pytest.raises(ValueError, match="with its mask.* without its model"):
+    with nullcontext() if phones else pytest.raises(ValueError, match="mask.* without its model"):
         of(Team, masked="contacts.*.phone").update("a", lambda team: Team(change(team.contacts)))
     assert [each["phone"] for each in plain.get("a")["contacts"]] == (phones or "1 2 3").split()
 

@@ -1,11 +1,13 @@
 """Goal: a masked field gets the real value if the client has it. No write stores a mask in its place."""
 
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, make_dataclass
 from typing import Optional
 
 import pydantic
 import pytest
 from test_model_faults import db, needs_pydantic_2, of, plain  # noqa: F401
+from test_model_hidden_values import ALTERATIONS, altering, setting
+from test_model_rules import CHANGES
 from test_model_validators import WRITES
 
 from coracle import exclude, include
@@ -61,6 +63,47 @@ def test_a_mask_is_not_stored_as_a_new_value(db, of, plain, mask):
     wallets.patch("a", {"cards": include({"number": "53334444"})})
     wallets.patch("a", {"cards": exclude({"number": "41112222", "label": ""})})
     assert plain.get("a")["cards"] == [{"number": "53334444", "label": ""}]
+
+
+@pytest.mark.parametrize("library", ["dataclass", "pydantic"])
+@pytest.mark.parametrize("kind, new", [
+    ("mask", "+1 555 0123"), ("constant", "new"), ("cleared", "new"), ("cap", 70), ("rounding", 20.01),
+])
+def test_a_new_value_with_the_old_mask_is_not_lost(db, of, plain, library, kind, new):
+    old, alter = ALTERATIONS[kind]
+    inner, fields = altering(library, alter), {"private": True, "n": 1, "total": 10}
+    outer = make_dataclass("Outer", [("id", str), ("inner", inner)])
+    models = of(outer, masked="inner.value")
+    stored = plain.put("a", {"inner": {"value": old, **fields}})
+    writes = [lambda: models.patch("a", {"inner": inner(value=new, **fields)})] if kind != "cleared" else []
+    writes.append(lambda: models.put("a", {"inner": inner(value=new, **fields)}))
+    for change in (lambda _: outer("a", inner(value=new, **fields)), setting(inner=inner(value=new, **fields))):
+        writes += [lambda write=write, change=change: write(db, models, change) for write in CHANGES.values()]
+    for write in writes:
+        with pytest.raises(ValueError, match="is a mask"):
+            write()
+        assert plain.get("a") == stored
+
+    # An object that was read keeps the stored value, also within a new one, and takes an assignment.
+    models.put("a", outer("a", models.get("a").inner))
+    assert plain.get("a") == stored
+    models.put("a", outer("a", setting(value=new)(models.get("a").inner)))
+    assert plain.get("a")["inner"]["value"] == new
+
+
+@pytest.mark.parametrize("alter", [lambda n: min(n, 50), lambda n: round(n, -3), lambda n: n % 100])
+def test_a_masked_number_is_not_stored(of, plain, alter):
+    model, fields = altering("dataclass", alter), {"value": 1234, "private": True, "n": 1, "total": 10}
+    models = of(model, masked="value")
+    with pytest.raises(ValueError, match="is a mask"):
+        models.put("a", model(**fields))
+    stale = models.put("a", fields)
+    assert plain.get("a")["value"] == 1234
+
+    models.patch("a", {"value": 7})
+    with pytest.raises(ValueError, match="is a mask"):
+        models.put("a", stale)
+    assert plain.get("a")["value"] == 7
 
 
 def test_a_value_that_hides_nothing_is_stored(of, plain):

@@ -163,7 +163,7 @@ def test_a_mask_comes_and_goes(db: Any, plain: Any, kind: str, library: str, wri
     model = altering(library, alter)
     models = db.collection(plain.name, model=model, masked="value", derived="total")
     plain.put("a", {"value": value, "private": False, "n": 1, "total": 10})
-    for change in (lambda old: model(**{**vars(old), "private": True}), setting(n=2), setting(private=False)):
+    for change in (setting(private=True), setting(n=2), setting(private=False)):
         CHANGES[write](db, models, change)
     assert plain.get("a") == {"id": "a", "value": value, "private": False, "n": 2, "total": 20} and not caplog.messages
 

@@ -94,7 +94,9 @@ def test_a_value_that_a_validator_changes_needs_a_rule(db: Any, of: Any, plain: 
     stored, user = plain.put("a", {"password": "plain"}), User(id="a", password="plain")
     with pytest.raises(ValueError, match='derived=."password".* masked=."password"'):
         WRITES[write](db, of(User), user)
-    WRITES[write](db, of(User, masked="password"), user)
+    with pytest.raises(ValueError, match="is a mask"):
+        WRITES[write](db, of(User, masked="password"), user)
+    WRITES[write](db, of(User, masked="password"), of(User).get("a"))
     assert plain.get("a") == stored
     WRITES[write](db, of(User, derived="password"), user)
     assert plain.get("a")["password"] == "#hash"

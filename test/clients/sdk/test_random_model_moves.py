@@ -97,4 +97,4 @@ def test_each_write_is_right_or_refused(of, plain, mask, write):
             assert plain.get("a") == right, seed
             results["stored"] += 1
     print(dict(results))
-    assert results["stored"] > len(SEEDS) // 20
+    assert results["stored"] > len(SEEDS) // (20 if write == "update" else 50)
