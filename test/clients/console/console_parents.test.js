@@ -110,6 +110,7 @@ test('a slip in a condition on a parent is refused, and offers no delete', OPTIO
 
   for (const [query, message] of [
     ['guest.ctiy:ne=Leeds', 'No document of guests has the field ctiy.'],
+    ['room.floor:ne=1', 'room has no fields.'],
     ['guest.zip:lt=20', 'guest.zip holds text.'],
     ['room:neField=guest.age', 'can be compared only with a value'],
     ['guest.city:nee=Leeds', 'There is no operator nee.'],
@@ -120,6 +121,11 @@ test('a slip in a condition on a parent is refused, and offers no delete', OPTIO
     await see(page, message);
     assert.deepEqual(await menuItems(page), ['Import', 'Export']);
   }
+
+  // A new window has seen no document yet.
+  const fresh = await open(t, urlOf('stays?room.floor:ne=1'));
+  await see(fresh, 'room has no fields.');
+  assert.deepEqual(await menuItems(fresh), ['Import', 'Export']);
 });
 
 test('a CSV file has the names that the columns show', OPTIONS, async (t) => {

@@ -5,13 +5,13 @@ import { NO_FIELD_COMPARISON } from '../relations/field_filters.js';
 import { isOnParent, joinedJson, MIXED_ALTERNATIVES, NAME_OPERATORS } from '../relations/name_filters.js';
 import { nameMatches, parentFilters, withFilters } from '../relations/name_filters.js';
 import { orderByNames } from '../relations/parent_fields.js';
-import { stepsOf } from '../shared/fields.js';
+import { pathTo, stepsOf } from '../shared/fields.js';
 import { read } from '../shared/json.js';
 import { askList, idOrderOf, loadInOrder, ROWS } from '../shared/list.js';
 import { pause, Problem } from '../shared/request.js';
 import { conditionsOf, queryText, valueOf } from '../shared/route.js';
 import { searchedFields } from '../shared/search.js';
-import { conditionOf, takesField } from './conditions.js';
+import { conditionOf, mistakeInPath, takesField } from './conditions.js';
 
 /** @typedef {import('../shared/fields.js').Fields} Fields */
 /** @typedef {{filters: Pairs, found?: Found}} Lookup */
@@ -38,6 +38,18 @@ async function findId(collection, text, signal) {
   return id && (id.text ?? id.source) === text ? ['id:eq', id.source] : undefined;
 }
 
+/** Refuses a path into a value that has no fields, as the form does. An address may be written by hand, or be older
+ * than the removal of a reference. @param {string} path @param {Fields} fields */
+async function requireInnerField(path, fields) {
+  const [first, ...inner] = stepsOf(path);
+  if (inner.length === 0) return;
+  await fields.lookUp(path);
+  if (fields.known.get(path)?.kinds.size) return; // Some documents have an object there, though others may not.
+  await fields.lookUp(pathTo(first));
+  const mistake = mistakeInPath(path, fields);
+  if (mistake) throw new Problem(400, mistake);
+}
+
 /** Returns the filters beside the search, as they are sent.
  * @param {Fields} fields @param {Pairs} address @param {AbortSignal} signal */
 async function otherFilters(fields, address, signal) {
@@ -48,6 +60,7 @@ async function otherFilters(fields, address, signal) {
     throw new Problem(400, MIXED_ALTERNATIVES);
   if (plain.map(conditionOf).some(({ operator, value }) => takesField(operator) && fields.throughReference(value)))
     throw new Problem(400, NO_FIELD_COMPARISON);
+  await Promise.all(plain.map((pair) => requireInnerField(conditionOf(pair).path, fields)));
   return withFilters(plain, await parentFilters(onParents, fields, signal));
 }
 
