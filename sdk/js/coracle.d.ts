@@ -124,7 +124,7 @@ export interface Problem {
   code: string;
   detail: string;
   status?: number;
-  /** The error of the operation at which a transaction, or a change by filter, has failed. */
+  /** The error of the operation at which a transaction, or a bulk change, has failed. */
   problem?: Problem;
   [field: string]: any;
 }
@@ -139,7 +139,7 @@ export class CoracleError extends Error {
   problem: Problem;
   /** After `precondition_failed` or `document_exists`, the revision of `problem.current`. */
   revision?: number;
-  /** Why the collection's schema has rejected a document, also within a transaction, an import or a change by filter.
+  /** Why the collection's schema has rejected a document, also within a transaction, an import or a bulk change.
    *  The replayed response to a repeated write lacks it. */
   violation: Violation | undefined;
   /** The write may have taken effect, or may still do so. */
@@ -478,7 +478,7 @@ export interface SchemaOptions extends Abortable {
   nullable?: boolean;
   /** Only check the existing documents. Violations are then a result, not an error. */
   dryRun?: boolean;
-  /** How long to wait for the response. The default is 300, but a filling may take any time. */
+  /** How long to wait for the response. The default is 300, but a backfill may take any time. */
   timeoutSeconds?: number;
 }
 
@@ -490,16 +490,16 @@ export interface SchemaCheck {
   /** The table has serial ids, a default of now, or removed or renamed fields. */
   extended?: true;
   serial?: true;
-  /** For each old name, the number of stored values that filling deletes, or moves to the new name. */
+  /** For each old name, the number of stored values that the backfill deletes, or moves to the new name. */
   removed_values?: Record<string, number>;
   moved_values?: Record<string, number>;
   /** In a dry run, which index, search or reference still uses a removed field. */
   in_use?: string;
-  /** In a table, the number of existing documents that need filling. */
+  /** In a table, the number of existing documents that need a backfill. */
   incomplete?: number;
   /** JSON pointers to the fields that they need. */
   filling?: string[];
-  /** In a dry run, why the cluster has no room for the filling now. */
+  /** In a dry run, why the cluster has no room for the backfill now. */
   no_room?: string;
   /** The number of documents that the call's last attempt has filled. */
   filled?: number;
@@ -641,7 +641,7 @@ export interface Search<T> {
 
 export interface RankedSearch<T> extends Search<T> {
   /** Whole words to find in the fields of `declareSearch`. Without `sort`, the best matches come first. Transactions,
-   *  changes by filter and live lists do not take it. */
+   *  bulk changes and live queries do not take it. */
   match?: string | undefined;
   /** Which words of `match` must occur. The default is `'all'`. With `'typing'`, the last may be a word's beginning. */
   words?: 'all' | 'any' | 'typing' | undefined;

@@ -83,8 +83,8 @@ const WORDS = orNull({ takes: "'all', 'any' or 'typing'", test: (value) => ['all
 export const RANKED_SEARCH = { ...SEARCH, match: orNull(TEXT), words: WORDS };
 export const NO_JOINS = {
   expand: refused('Only documents from get(), list() and page() can be expanded'),
-  join: refused('Only get(), lists, count() and groups() take joins'),
-  compute: refused('Only get(), lists, count() and groups() compute fields'),
+  join: refused('Only get(), queries, count() and groups() take joins'),
+  compute: refused('Only get(), queries, count() and groups() compute fields'),
   having: refused('Only groups() takes having'),
 };
 

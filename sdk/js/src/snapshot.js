@@ -67,7 +67,7 @@ const isNewLongRead = ({ read, etag }) => etag === undefined && isLongRead(read)
 /** @param {number} count of different reads */
 function requireFewReads(count) {
   if (count <= READS_MAX) return;
-  const advice = 'One list, such as of { id: isIn(ids) }, reads many documents at a time.';
+  const advice = 'One query, such as of { id: isIn(ids) }, reads many documents at a time.';
   throw new TypeError(`A transaction may make ${READS_MAX} different reads. ${advice}`);
 }
 

@@ -99,7 +99,7 @@ class _Collection(_Named[T]):
         With `where`, here and in the other calls for one document, a document that does not match this filter counts as
         missing, and nothing is created. None and {} are errors.
 
-        `join` adds related documents, here and in lists: {"owner": {"one": "users", "by": "owner_id"}}. In place of
+        `join` adds related documents, here and in queries: {"owner": {"one": "users", "by": "owner_id"}}. In place of
         "one", a part has "many" for all children, "first" for the first, or "count". It takes "filter", "fields",
         "sort", "nulls", "limit" and "join". "sum", "avg", "min", "max" and "count_distinct" give a total of the
         children's field "of". `compute` adds the results of expressions: {"owed": {"minus": ["total", "paid"]}}.

@@ -410,7 +410,7 @@ test('a slow list offers an index; the leader is killed in the middle of a chang
   await page.reload();
   await shows(page, range(1, 50));
   await page.goto(`${cluster.followers[0].url}/#/c/large?status:eq=open`);
-  await see(page, /This list is slow: it read 45,\d+ documents in [\d,]+ ms. An index on status,id would help./);
+  await see(page, /This query is slow: it read 45,\d+ documents in [\d,]+ ms. An index on status,id would help./);
 
   // The leader is killed as soon as it has changed the first document. If it has finished by then, that is repeated.
   const safe = page.getByText('It is safe to continue.');

@@ -210,11 +210,11 @@ test('an interrupted filling is shown as unfinished, until somebody finishes it'
   await see(page, 'No space.');
   await heading(page, 'Unfinished table');
   await interrupt({ json: {} }); // a success that is not the node's
-  await press(page, 'Finish filling');
+  await press(page, 'Finish backfill');
   await see(page, 'The table may be unfinished');
   assert.equal(await page.locator('#notice').textContent(), '');
   assert.equal(await statusOf('bills?paid:eq=false'), 409);
-  await press(page, 'Finish filling');
+  await press(page, 'Finish backfill');
   await see(page, 'Filled the documents of bills.');
   await heading(page, 'Table');
   assert.equal(await send('GET', '/bills?paid:eq=false&fields=id'), '[{"id":"a"}]');

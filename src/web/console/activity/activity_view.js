@@ -171,7 +171,7 @@ export class ActivityView {
     const work = shapes.reduce((sum, shape) => sum + shape.work, 1);
     const requests = shapes.map((shape) => shapeEntry(shape, work));
     const uptime = spanOf(Math.min(...nodes.map((node) => node.uptime_ms)) / SECOND);
-    const since = `No list has used these since the last start of a node, ${uptime} ago.`;
+    const since = `No query has used these since the last start of a node, ${uptime} ago.`;
     const limit = hasMoreCollections && `Only the first ${written(collections.length)} by name are compared.`;
     say(this.message, activity.faults.join(' '));
     refresh(

@@ -50,7 +50,7 @@ export class Advice {
     if (this.plan?.list !== list) this.plan = { list, index: this.askForIndex(query) };
     const { index, isCaseless } = await this.plan.index;
     if (signal.aborted) return;
-    const text = `This list is slow: it read ${written(examined)} documents in ${written(Math.round(ms))} ms.`;
+    const text = `This query is slow: it read ${written(examined)} documents in ${written(Math.round(ms))} ms.`;
     const help = index ? ` An index ${index === '*' ? 'of words' : `on ${index}`} would help.` : '';
     this.say(text + help, index, isCaseless);
   }

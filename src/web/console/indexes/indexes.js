@@ -169,7 +169,7 @@ function openRemoval({ collection, member, unique }) {
       dialog.close();
       undo.tell(`Removed ${titleOf(member)}.`);
     },
-  }).open(make('p', {}, `Without ${titleOf(member)}, lists of ${collection} may become slower.${effect}`));
+  }).open(make('p', {}, `Without ${titleOf(member)}, queries on ${collection} may become slower.${effect}`));
 }
 
 /** The inputs for the fields of an index. The next one appears when the last one is filled.

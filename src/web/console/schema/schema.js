@@ -82,7 +82,7 @@ export class SchemaTab {
 
     this.title = make('h2', { tabindex: -1 }, 'Schema');
     this.about = make('p', { role: 'status' });
-    this.finish = button('Finish filling', () => this.writing(() => this.finishFilling()), { class: 'main' });
+    this.finish = button('Finish backfill', () => this.writing(() => this.finishFilling()), { class: 'main' });
     this.add = button('Add field', () => this.openField(this.checkedJson()));
     this.edit = button('Edit table', () => this.openPanel().catch((error) => this.showError(error)));
     this.complete = button('Add fields from the data', () => this.proposeAndCheck());
@@ -387,7 +387,7 @@ export class SchemaTab {
     let [title, about] = HEADINGS[kind ?? (this.hasText ? 'draft' : 'none')];
     if (filling) {
       title = 'Unfinished table';
-      about = `Its filling was interrupted, or is still running. Until it ends, queries on ${filledFields(filling)} are refused.`;
+      about = `Its backfill was interrupted, or is still running. Until it ends, queries on ${filledFields(filling)} are refused.`;
     }
     this.head.classList.toggle('warning', filling !== undefined);
     say(this.title, title);
@@ -544,12 +544,12 @@ export class SchemaTab {
   /** Declares a schema, and then learns what the cluster has, whatever the outcome.
    * @param {string} path @param {string} json @param {boolean} fills @param {WholeChange} [change] */
   async put(path, json, fills, change) {
-    const doing = fills ? 'Filling the documents… Keep this page open until that ends.' : 'Declaring the schema…';
+    const doing = fills ? 'Backfilling the documents… Keep this page open until that ends.' : 'Declaring the schema…';
     this.offer(this.step, make('p', {}, doing));
     try {
       const { filled } = await (await write('PUT', path, { json, headers: this.condition, change })).json();
       // Only the node's own count shows that a filling has ended.
-      if (fills && typeof filled !== 'number') throw new Error('The response does not confirm the filling.');
+      if (fills && typeof filled !== 'number') throw new Error('The response does not confirm the backfill.');
     } catch (error) {
       this.declared = await declaredOf(this.collection, { isQuiet: true }).catch(() => this.declared);
       if (!fills || !mayHaveHappened(error)) throw error;

@@ -58,7 +58,7 @@ export function reportOf(check, next, hasRemovals) {
   const { collection, checked, violations, documents, incomplete, filling = [], warnings = [] } = check;
   const all = counted(checked, 'document');
   const losses = Object.entries(check.removed_values ?? {})
-    .map(([name, count]) => `Filling deletes ${counted(count, 'value')} of ${name}.`);
+    .map(([name, count]) => `The backfill deletes ${counted(count, 'value')} of ${name}.`);
   const notes = [...losses, ...warnings].map((warning) => make('p', { class: 'warning' }, warning));
   if (violations > 0) {
     const list = documentList(collection, documents);
@@ -67,7 +67,7 @@ export function reportOf(check, next, hasRemovals) {
   }
   const fit = checked > 0 ? `It fits the ${all}.` : 'It is valid.';
   const change = incomplete
-    ? ` Filling changes fields in ${counted(incomplete, 'document')}: ${filledFields(filling)}.`
+    ? ` The backfill changes fields in ${counted(incomplete, 'document')}: ${filledFields(filling)}.`
     : '';
   return [make('p', {}, make('b', {}, 'The schema is not declared yet.'), ` ${fit}${change}`), ...notes];
 }

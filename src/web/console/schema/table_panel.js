@@ -242,7 +242,7 @@ export class TablePanel {
     const { stored, isNew, name, rows } = this.draft;
     this.notice.hidden = isNew || (stored.isTable && !stored.isUnfinished);
     say(this.notice, stored.isUnfinished
-      ? 'The filling of this table was interrupted, or is still running. Saving finishes it.'
+      ? 'The backfill of this table was interrupted, or is still running. Saving finishes it.'
       : `Saving makes ${name} a table, which refuses unknown fields in documents and queries.`);
     const hasRow = (/** @type {string} */ path) => rows.some((row) => row.stored?.name === path);
     const indexes = stored.indexes.filter(({ unique, member }) => unique && !hasRow(member));

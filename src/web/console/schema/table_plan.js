@@ -147,4 +147,4 @@ export const mustFinishFirst = (draft) =>
   draft.rows.some((row) => (row.isRemoved ? row.settings.oldNames.length > 0 : draft.reusesName(row)));
 
 /** @param {TableDraft} draft */
-export const finishingStep = (draft) => schemaStep(draft.stored.text, 'the rest of an earlier filling');
+export const finishingStep = (draft) => schemaStep(draft.stored.text, 'the rest of an earlier backfill');

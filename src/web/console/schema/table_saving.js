@@ -334,7 +334,7 @@ export class TableSaving {
       const report = JSON.parse((await request()).text);
       // Only the node's own count shows that a filling has ended.
       const count = path.endsWith('existing=fill') ? report.filled : report.checked;
-      if (typeof count !== 'number') throw new Error('The response does not confirm the filling.');
+      if (typeof count !== 'number') throw new Error('The response does not confirm the backfill.');
       this.report = report;
     } else {
       await request().catch((error) => {
