@@ -87,6 +87,10 @@ def _run(coroutine: Coroutine[Any, Any, _R]) -> _R:
     raise AssertionError("A call of the blocking client has waited for an event loop.")
 
 
+class _Several(list[Any]):
+    """A loop of a _Blocking class may yield its items in this list. That saves a step of its generator for each."""
+
+
 def _iterate(items: AsyncGenerator[_R, None]) -> Generator[_R, None, None]:
     # An event loop that runs in this thread would adopt the generator, and close it when the loop ends.
     hooks = sys.get_asyncgen_hooks()
@@ -101,7 +105,10 @@ def _iterate(items: AsyncGenerator[_R, None]) -> Generator[_R, None, None]:
         except StopIteration as end:
             item = end.value
         try:
-            yield item
+            if type(item) is _Several:
+                yield from item
+            else:
+                yield item
             step = items.__anext__()
         except BaseException as error:  # GeneratorExit too
             if items.ag_frame is None:  # The garbage collector has closed it first, and athrow() would seem to yield.

@@ -28,6 +28,7 @@ from .silence import _Monitor, _Silence
 from .values import _Encoded, _json_parser, _parse_exactly, _stringify, _TimeFormat
 
 _MINIMAL = {"Prefer": "return=minimal"}
+_JSON_TYPE_LINE, _NDJSON_TYPE_LINE = "Content-Type: application/json\r\n", "Content-Type: application/x-ndjson\r\n"
 _REDIRECTS = (301, 302, 303, 307, 308)
 _GREETING_SECONDS = 1  # A node that was never asked gets this long to show that it is alive.
 _PREDECESSOR = re.compile(r"\n(?i:coracle-predecessor): *([0-9a-f]{32})\b")
@@ -127,17 +128,21 @@ class _Cluster:
         lane: _Lane | None = None, shape: str = "", caller_repeats: bool = False, may_be_hidden: bool = False,
         read_body: Callable[[bytearray], object] | None = None,
     ) -> Awaitable[Reply]:
-        lines, data, is_ndjson = _header_lines(headers) if headers else {}, b"", False
-        if body is not None:
-            is_ndjson = isinstance(body, _Encoded) and body.is_ndjson
-            data = (body.text if isinstance(body, _Encoded) else _stringify(body, self._time_format)).encode()
-            lines.setdefault("content-type", f"Content-Type: application/{'x-ndjson' if is_ndjson else 'json'}\r\n")
+        lines, data, is_ndjson, is_exact = _header_lines(headers) if headers else {}, b"", False, False
+        if isinstance(body, _Encoded):
+            data = body.text if isinstance(body.text, bytes) else body.text.encode()
+            is_ndjson, is_exact = body.is_ndjson, body.is_exact
+        elif body is not None:
+            data = _stringify(body, self._time_format).encode()
+        if body is not None and "content-type" not in lines:
+            lines["content-type"] = _NDJSON_TYPE_LINE if is_ndjson else _JSON_TYPE_LINE
+
         request = _Request(method, path, lines, data, attempt_seconds or self.attempt_seconds, lane)
         if request.is_write and retry == "key" and "idempotency-key" not in lines:
             lines["idempotency-key"] = f"Idempotency-Key: {os.urandom(16).hex()}\r\n"
         request.retry_seconds = self.retry_seconds if retry_seconds is None else retry_seconds
-        request.may_repeat, request.is_ndjson, request.shape = retry != "never", is_ndjson, shape
-        request.is_exact = isinstance(body, _Encoded) and body.is_exact
+        request.may_repeat, request.shape = retry != "never", shape
+        request.is_ndjson, request.is_exact = is_ndjson, is_exact
         request.caller_repeats, request.may_be_hidden, request.read_body = caller_repeats, may_be_hidden, read_body
         return self._transport.admit(self._try_nodes, request)
 

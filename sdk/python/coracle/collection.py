@@ -52,9 +52,10 @@ from .replays import _replayed_document
 from .rewrites import _OUTDATED, _Rewriter
 from .schemas import SchemaCheck, _declare_schema, _request_schema
 from .serial_ids import _is_serial_id, _provisional_id, _reserve_ids
+from .shapes import _document_reader
 from .signatures import _First, _Get, _Later, _List, _Paginate, _Stream
 from .silence import _Silence
-from .sqlmodels import _give_sql_id
+from .sqlmodels import _give_sql_id, _is_sql_table
 from .upsert_keys import Key
 from .where import _NO_WHERE, _query_with_where
 
@@ -68,6 +69,10 @@ def _bulk_limit(limit: object) -> int | str:
     return "all" if limit == "all" else _count("limit", limit, "all")
 
 
+def _unparsed(body: bytearray) -> bytearray | None:
+    return body or None
+
+
 class _Collection(_Named[T]):
     """Here `list` is a method, so the type is spelt `builtins.list`."""
 
@@ -79,12 +84,19 @@ class _Collection(_Named[T]):
         self._db, self._model, self._rules = db, model, _FieldRules(model, derived, masked)
         self.name = _name(name)
         self._path = _collection_path(name)
+        # A request with this option leaves the JSON to _load(), since a model may read it faster by itself.
+        self._read_body = _unparsed if model and not db._parse_float else None
 
-    def _load(self, document: object) -> T:
-        return cast(T, _load_document(self._model, document))
+    def _load(self, document: Any, load: Callable[[Any, Any], Any] = _load_document) -> T:
+        model: Any = self._model
+        if type(document) is bytearray:
+            if (read := _document_reader(model)) and (loaded := read(document)) is not None:
+                return cast(T, loaded)
+            document = self._db._parse(document)
+        return cast(T, load(model, document) if model else document)
 
-    def _load_patched(self, document: Document) -> T:
-        return cast(T, _load_patched(self._model, document))
+    def _load_patched(self, document: object) -> T:
+        return self._load(document, _load_patched)
 
     # ---- One document
 
@@ -110,7 +122,7 @@ class _Collection(_Named[T]):
         if expand is not None or join is not None or compute is not None or into is not None:
             read = View(self._db)._document(self, id, where, expand, join, compute, into)
             return (await _read_together(self._db, lambda _: [read]))[0]
-        reply = await self._get(id, where)
+        reply = await self._get(id, where, self._read_body)
         return None if reply is None else self._load(reply.body)
 
     @_call
@@ -122,7 +134,7 @@ class _Collection(_Named[T]):
     @_exact_times
     async def read(self, id: Id, *, where: Filter = _NO_WHERE) -> tuple[T, int] | None:
         """Returns the document and its revision, for `if_revision`."""
-        reply = await self._get(id, where)
+        reply = await self._get(id, where, self._read_body)
         return None if reply is None else (self._load(reply.body), reply.revision)
 
     @_call
@@ -137,9 +149,11 @@ class _Collection(_Named[T]):
         query = _query_with_where(self._db, self._model, where, **parameters) if has_query else ""
         return f"{self._path}/{_segment(id)}{query}"
 
-    async def _get(self, id: Id, where: Filter = _NO_WHERE) -> Reply | None:
+    async def _get(
+        self, id: Id, where: Filter = _NO_WHERE, read_body: Callable[[bytearray], object] | None = None
+    ) -> Reply | None:
         try:
-            return await self._db._request("GET", self._url(id, where), lane="read")
+            return await self._db._request("GET", self._url(id, where), lane="read", read_body=read_body)
         except CoracleError as error:
             if error.code != "document_not_found":
                 raise
@@ -158,13 +172,15 @@ class _Collection(_Named[T]):
         await given.ask_table(self.name, number)
         body = given.body(number)
 
-        reply = await self._db._request("POST", path, body)
+        gets_id = _is_sql_table(type(document))
+        reply = await self._db._request("POST", path, body, read_body=None if gets_id else self._read_body)
         id: Any = body.get("id")
         if not reply.body and id is None:
             id = reply.headers.get("Location", "").rpartition("/")[2]
             body = {**body, "id": int(id) if _is_serial_id(id) else id}
         stored = reply.body or await _replayed_document(self._db, self.name, id, body, reply)
-        _give_sql_id(document, stored["id"])
+        if gets_id:
+            _give_sql_id(document, stored["id"])
         return self._load(stored)
 
     @_call
@@ -191,7 +207,7 @@ class _Collection(_Named[T]):
         return await self._write_if_unchanged(id, where, prepare, functools.partial(self._put, id, path), conditions)
 
     async def _put(self, id: Id, path: str, body: Document, conditions: dict[str, str]) -> T:
-        reply = await self._db._request("PUT", path, body, headers=conditions)
+        reply = await self._db._request("PUT", path, body, headers=conditions, read_body=self._read_body)
         return self._load(reply.body or await _replayed_document(self._db, self.name, id, body, reply))
 
     async def _write_if_unchanged(
@@ -250,7 +266,7 @@ class _Collection(_Named[T]):
         return await self._write_if_unchanged(id, where, prepare, send, conditions, creates)
 
     async def _patch(self, path: str, body: object, conditions: dict[str, str]) -> T | None:
-        reply = await self._db._request("PATCH", path, body, headers=conditions)
+        reply = await self._db._request("PATCH", path, body, headers=conditions, read_body=self._read_body)
         return self._load_patched(reply.body) if reply.body else None  # A replay may lack its body.
 
     async def _check_names(self, id: Id, patch: _EncodedPatch, where: Filter) -> None:
@@ -334,7 +350,7 @@ class _Collection(_Named[T]):
             self._db, self, filter, sort, collation, nulls, limit, offset, fields, expand, q, search, join, compute,
             into, counts=False,
         )
-        return _DistinctPages(self._db, _ranked(query, match, words, with_score)).each()
+        return _DistinctPages(self._db, _ranked(query, match, words, with_score)).each(isinstance(self, _Blocking))
 
     @_call
     @_exact_times

@@ -29,7 +29,7 @@ _LOST_FAILURE: Document = {
 class _ImportBatch:
     """The text of some lines, and what is known about them so far."""
 
-    def __init__(self, text: str, count: int) -> None:
+    def __init__(self, text: bytes, count: int) -> None:
         self.text, self.count = text, count
         self.results: dict[int, Document] = {}  # by their lines, from 1
         self.is_whole = False  # The last response has a result for each line.

@@ -9,12 +9,14 @@ import functools
 import itertools
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, NamedTuple, cast
 
 from .arguments import _name, _query, _rows_of
 from .clock import _backoff_seconds, _new_id
 from .cluster import _Cluster
 from .combine import _difference
+from .dumps import _exact_dump
 from .errors import Conflict, CoracleError, Document, Unavailable, _unavailable
 from .field_rules import _FieldRules
 from .filters import _encode_filter
@@ -24,28 +26,30 @@ from .matches import _collection_path
 from .merges import _Merge
 from .microseconds import _knowing_digits, _UnknownDigits
 from .model_patches import _merged_dict
-from .model_writes import _GivenDocument
+from .model_writes import _GENERATED_ID, _GivenDocument
 from .models import _is_model
 from .preview import _is_equal
 from .queries import _Query
 from .rewrites import _BUNDLE_WRITES_MAX, _Rewrite, _Rewriter
 from .serial_ids import _provisional_id, _reserve_ids
+from .shapes import _shape_of_model
 from .silence import _Silence
 from .sqlmodels import _give_sql_id, _is_sql_table
 from .timestamps import _stored_timestamps, _without_unset_timestamps
 from .values import _Encoded, _parse_exactly, _stringify
 
-_BATCH_LINES_MAX, _BATCH_CHARACTERS_MAX = 1000, 512 * 1024
-_BATCH_BY_KEY_CHARACTERS_MAX = 2048 * 1024
+_BATCH_LINES_MAX, _BATCH_BYTES_MAX = 1000, 512 * 1024
+_BATCH_BY_KEY_BYTES_MAX = 2048 * 1024
 _FOUND_LINES_MAX = 10_000
 _BLIND_LINES_MAX = 50
 _PENDING_ID = _new_id()  # It stands for a new id, until the import knows whether that is a string or a number.
 
 
-class _Line(NamedTuple):
+@dataclass(eq=False)
+class _Line:
     number: int  # The position of the document among those that were given, from 0.
     id: Any  # With a key, it is None until the node has answered.
-    text: str
+    text: bytes
     has_new_id: bool  # The client has made the id, so no other document can have it.
     is_given_id: bool = True
 
@@ -67,7 +71,7 @@ async def _import(
         documents = documents[await job.send_plain_rows(documents):]
     # Each is encoded at once, since a generator may reuse its document.
     for number, each in enumerate(documents, job.stored_n):
-        if type(each) is dict and rules.model is None and job.add_dict(each):
+        if job.add_unchecked(each):
             continue
         await _knowing_digits(db, functools.partial(job.add, each))
         if _is_sql_table(type(each)):
@@ -104,6 +108,7 @@ class _Import:
         self.stored_n = 0  # The first lines, which send_plain_rows() has stored.
         self._last_plain: _ImportBatch | None = None  # It has sent these next lines too, but they need a closer look.
         self._permanent: set[str] = set()  # The keys have found these documents without a time to live.
+        self._stand_in_id: object = None  # The model has checked the last document without an id with this one.
         self._renews = "expires_in" in options
         of_writes = {name: value for name, value in options.items() if name not in ("existing", "by")}
         self._rewriter = _Rewriter(db, _Query(collection, _encode_filter({}), {}), of_writes, self._sender.change)
@@ -116,8 +121,8 @@ class _Import:
             return 0
         try:
             starts = range(0, len(rows), _BATCH_LINES_MAX)
-            bodies = [_stringify(rows[start:start + _BATCH_LINES_MAX], self._db._time_format) for start in starts]
-            if any(len(body.encode()) > _BATCH_BY_KEY_CHARACTERS_MAX for body in bodies):
+            bodies = [_stringify(rows[at:at + _BATCH_LINES_MAX], self._db._time_format).encode() for at in starts]
+            if any(len(body) > _BATCH_BY_KEY_BYTES_MAX for body in bodies):
                 return 0
         except (TypeError, ValueError, _UnknownDigits):
             return 0
@@ -138,7 +143,7 @@ class _Import:
 
         self.stored_n = len(self._ids)
         if self.stored_n < len(rows):
-            self._lines = [_Line(number, id, "", False) for number, id in enumerate(self._ids)]
+            self._lines = [_Line(number, id, b"", False) for number, id in enumerate(self._ids)]
         return self.stored_n
 
     def _append(self, line: _Line, row: Mapping[str, Any]) -> None:
@@ -150,8 +155,12 @@ class _Import:
             self._note_failure(line, {"status": 422, "code": "key_repeated", "detail": detail})
             self._refused.add(line.number)
 
-    def add_dict(self, row: Document) -> bool:
-        """Without a model, a dict depends on no stored document. Returns False if a time in it needs the schema."""
+    def add_unchecked(self, document: object) -> bool:
+        """Adds a document that needs neither a model's check nor a stored document. Returns False for any other, and if
+        a time in it needs the schema."""
+        row = self._exact_fields(document) if self._rules.model else document if type(document) is dict else None
+        if row is None:
+            return False
         try:
             line = _encode_line(self._db, len(self._lines), row, not self._key, row.get("id") is not None)
             self._append(line, row)
@@ -159,11 +168,22 @@ class _Import:
             return False
         return True
 
+    def _exact_fields(self, document: object) -> Mapping[str, Any] | None:
+        """Returns None unless it is a new instance that is sure to read back as it is."""
+        model = self._rules.model
+        shape = _shape_of_model(model) if self._rules.is_plain and not self._existing else None
+        if shape and (fields := _exact_dump(model, document)) is not None:
+            if shape.reads_id(fields.get("id", self._stand_in_id)):
+                return _without_unset_timestamps(model, fields)
+        return None
+
     async def add(self, document: object) -> None:
         db, rules, number = self._db, self._rules, len(self._lines)
         given = _GivenDocument(db, rules, document)
         has_id = given.fields.get("id") is not None
         provisional = await _provisional_id(db, self._collection, rules, given.fields) if rules.model else None
+        if not has_id:
+            self._stand_in_id = provisional or _GENERATED_ID
         merges_instance = self._existing == "merge" and _is_model(type(document))
         is_dependent = (has_id or self._key is not None) and (self._reads_first or merges_instance)
         if is_dependent and (timeless := _without_unset_timestamps(type(document), given.fields)) is not given.fields:
@@ -191,10 +211,10 @@ class _Import:
         A line that finds none becomes a new document."""
         rows: dict[str, Document] = {}
         parts = {
-            number: _Line(number, None, _stringify(key.part_of(each.given.fields)) + "\n", False)
+            number: _Line(number, None, _stringify(key.part_of(each.given.fields)).encode(), False)
             for number, each in self._unfound.items()
         }
-        for batch in self._batches(parts, parts, _FOUND_LINES_MAX, _BATCH_CHARACTERS_MAX):
+        for batch in self._batches(parts, parts, _FOUND_LINES_MAX, _BATCH_BYTES_MAX):
             for line, result in zip(batch, await self._find(key, "documents", batch)):
                 if result["status"] == 200:
                     rows[self._aim_at(line.number, result["id"])] = result
@@ -215,13 +235,13 @@ class _Import:
             line = _encode_line(self._db, number, given.body(id), makes_id=bool(self._rules.derived))
             self._lines[number] = line
             if own_id is None and line.id is not None:
-                self._lines[number], self._unnumbered[number] = line._replace(is_given_id=False), given
+                line.is_given_id, self._unnumbered[number] = False, given
         return rows
 
     async def _find(self, key: _ImportKey, wanted: str, batch: list[_Line]) -> list[Document]:
         """A lookup has no effect, so it is repeated until one response has all results."""
         url, fields_since = self._path + _query(by=key.parameter, find=wanted), self._sender.fields_since
-        body = _Encoded("".join(line.text for line in batch), is_ndjson=True)
+        body = _Encoded(_ndjson_of(batch), is_ndjson=True)
         deadline = time.monotonic() + self._db.retry_seconds
         for failures in itertools.count():
             reply = await self._db._request("POST", url, body, headers=fields_since.headers(), retry="plain")
@@ -237,7 +257,7 @@ class _Import:
         """Makes a line with a key depend on the document with this id."""
         dependent = self._unfound.pop(number)
         dependent.given.fields["id"] = id
-        self._lines[number] = self._lines[number]._replace(id=id, is_given_id=True)
+        self._lines[number].id, self._lines[number].is_given_id = id, True
         self._dependents[str(id)] = [dependent]
         return str(id)
 
@@ -351,9 +371,10 @@ class _Import:
         return cast("list[str | int]", self._ids)
 
     def _give_new_ids(self) -> None:
-        for number, id, text, _, is_given_id in self._lines:
-            if id is _PENDING_ID:
-                self._lines[number] = _Line(number, id := _new_id(), text.replace(_PENDING_ID, id), True, is_given_id)
+        for line in self._lines:
+            if line.id is _PENDING_ID:
+                line.id = _new_id()
+                line.text = line.text.replace(_PENDING_ID.encode(), line.id.encode())
 
     async def _give_numbers(self, taken: Iterable[_Line] = ()) -> bool:
         """Reserves serial ids in place of the generated strings, and of the `taken` numbers. Returns False if the
@@ -376,10 +397,11 @@ class _Import:
         if given := self._unnumbered.get(line.number):
             body = _without_unset_timestamps(self._rules.model, {**given.body(id), "id": id})
         elif line.has_new_id:
-            before, _, after = line.text.rpartition(f'"{line.id}"')
-            return _Line(line.number, id, f"{before}{id}{after}", False, False)
+            before, _, after = line.text.rpartition(f'"{line.id}"'.encode())
+            line.id, line.text, line.has_new_id, line.is_given_id = id, b"%b%d%b" % (before, id, after), False, False
+            return line
         else:
-            body = {**_parse_exactly(line.text.encode()), "id": id}
+            body = {**_parse_exactly(line.text), "id": id}
         return _encode_line(self._db, line.number, body, is_given_id=False)
 
     def _needs_number(self, line: _Line, result: Document) -> bool:
@@ -413,8 +435,8 @@ class _Import:
 
     async def _send(self, numbers: list[int]) -> None:
         imported = [number for number in numbers if number not in self._rewrites]
-        characters_max = _BATCH_BY_KEY_CHARACTERS_MAX if self._key else _BATCH_CHARACTERS_MAX
-        for batch in self._batches(self._lines, imported, _BATCH_LINES_MAX, characters_max):
+        bytes_max = _BATCH_BY_KEY_BYTES_MAX if self._key else _BATCH_BYTES_MAX
+        for batch in self._batches(self._lines, imported, _BATCH_LINES_MAX, bytes_max):
             await self._store(batch)
 
         rewrites = [self._rewrites[number] for number in numbers if number in self._rewrites]
@@ -423,15 +445,15 @@ class _Import:
         await self._rewriter.send(rewrites, self._note_rewrite, _BATCH_LINES_MAX if self._key else _BUNDLE_WRITES_MAX)
 
     def _batches(
-        self, lines: Mapping[int, _Line] | list[_Line], numbers: Iterable[int], lines_max: int, characters_max: int
+        self, lines: Mapping[int, _Line] | list[_Line], numbers: Iterable[int], lines_max: int, bytes_max: int
     ) -> Iterator[list[_Line]]:
         batch: list[_Line] = []
         size = 0
         for group in self._key.grouped(numbers) if self._key else zip(numbers):
             for number in group:
                 batch.append(lines[number])
-                size += len(lines[number].text)
-            if len(batch) >= lines_max or size >= characters_max:
+                size += len(lines[number].text) + 1
+            if len(batch) >= lines_max or size >= bytes_max:
                 yield batch
                 batch, size = [], 0
         if batch:
@@ -445,7 +467,7 @@ class _Import:
         self._failures.append({"index": line.number, "id": None if line.id is _PENDING_ID else line.id, **problem})
 
     async def _send_batch(self, batch: list[_Line]) -> _ImportBatch:
-        sent = _ImportBatch("".join(line.text for line in batch), len(batch))
+        sent = _ImportBatch(_ndjson_of(batch), len(batch))
         try:
             await self._sender.send(sent)
         except CoracleError as error:
@@ -512,7 +534,7 @@ class _Import:
                 else:
                     self._note_failure(line, result)
             if unnumbered and await self._give_numbers(unnumbered):
-                batch = [self._lines[line.number] for line in sorted([*again, *unnumbered])]
+                batch = [self._lines[number] for number in sorted(line.number for line in (*again, *unnumbered))]
                 continue
             for line, refusal in unnumbered.items():
                 self._note_failure(line, refusal)
@@ -548,14 +570,17 @@ def _needs_retry(result: Document) -> bool:
     return result["status"] in (503, 504) or result.get("code") in ("not_leader", "write_conflict")
 
 
+def _ndjson_of(lines: list[_Line]) -> bytes:
+    return b"\n".join([*[line.text for line in lines], b""])
+
+
 def _encode_line(
     db: _Cluster, number: int, document: Mapping[str, Any], makes_id: bool = True, is_given_id: bool = True
 ) -> _Line:
     id = document.get("id")
     if has_new_id := makes_id and id is None:
         document = {**document, "id": (id := _PENDING_ID)}
-    text = _stringify(document, db._time_format) + "\n"
-    text.encode()  # A lone surrogate must fail before the first batch is sent.
+    text = _stringify(document, db._time_format).encode()  # A lone surrogate must fail before the first batch is sent.
     if not (id is None or has_new_id or type(id) is int):
         id = _name(id, "The id of a document")
     return _Line(number, id, text, has_new_id, is_given_id or id is None)

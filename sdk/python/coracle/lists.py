@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any, NamedTuple
 
+from .calls import _Several
 from .cluster import _Cluster
 from .errors import Document
 from .fields_since import _FieldsSince
@@ -68,9 +69,11 @@ class _Pages:
             page.documents.extend((await self._next(fetch)).documents)
         return page
 
-    async def each(self) -> AsyncIterator[Any]:
+    async def each(self, is_blocking: bool) -> AsyncIterator[Any]:
+        """`is_blocking` is about the collection, since the blocking client uses awaiting collections within."""
         while not self.is_complete and self._left != 0:
-            for document in (await self._next()).documents:
+            documents = (await self._next()).documents
+            for document in [_Several(documents)] if is_blocking else documents:
                 yield document
 
 

@@ -185,6 +185,8 @@ def _target_of_call(owner: Any, values: tuple[Any, ...], options: dict[str, Any]
 def _exact_times(method: _Method) -> _Method:
     """For a coroutine that encodes all its times before it writes, and for a read of a view."""
     async def call_later(owner: Any, /, *values: Any, **options: Any) -> Any:
+        if not options and len(values) == 1 and type(values[0]) in (str, int):  # A mere id has no time.
+            return await method(owner, values[0])
         with _target_of_call(owner, values, options):
             try:
                 return await method(owner, *values, **options)

@@ -7,7 +7,6 @@ documents straight from its bytes. Anything else takes the general way."""
 from __future__ import annotations
 
 import functools
-import operator
 import re
 import sys
 import types
@@ -19,8 +18,8 @@ from .errors import Document
 from .layouts import _Layout, _layout_of
 
 _TYPES_OF_KINDS = {"str": str, "int": int, "float": float, "bool": bool, "datetime": datetime, "list": list}
+_SKIPPED_AFTER_FAILURE = 20
 _is_written_time = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z", re.ASCII).fullmatch
-_is_member = operator.contains  # In the single file, contains() is a filter's operator.
 
 
 class _OtherShape(Exception):
@@ -52,10 +51,10 @@ class _ExactShape:
 
         self.fields = {field.name: _ExactShape(field.layout, enclosing) for field in layout.fields}
         self._names = tuple(self.fields)
-        self._field_types = [shape.types for shape in self.fields.values()]
-        self._field_json_types = [shape._json_types for shape in self.fields.values()]
+        self._field_types = [(name, shape.types) for name, shape in self.fields.items()]
+        self._field_json_types = [(name, shape._json_types) for name, shape in self.fields.items()]
+        self._times = [name for name, shape in self.fields.items() if shape._is_time]
         self._nested = [(name, shape) for name, shape in self.fields.items() if not shape._is_scalar]
-        self._spelt = self._nested + [(name, shape) for name, shape in self.fields.items() if shape._is_time]
 
     def dump(self, instance: object) -> Document | None:
         """Returns a copy of the fields, or None unless all values have exactly their declared types."""
@@ -66,8 +65,11 @@ class _ExactShape:
 
     def _copy_object(self, instance: object) -> Document:
         fields = instance.__dict__.copy()
-        if tuple(fields) != self._names or not all(map(_is_member, self._field_types, map(type, fields.values()))):
+        if tuple(fields) != self._names:
             raise _OtherShape
+        for name, allowed in self._field_types:
+            if type(fields[name]) not in allowed:
+                raise _OtherShape
         for name, shape in self._nested:
             if (value := fields[name]) is not None:
                 fields[name] = shape._copy_array(value) if shape._elements else shape._copy_object(value)
@@ -99,9 +101,15 @@ class _ExactShape:
             return not self._is_time or _is_written_time(value) is not None
         if shape := self._elements:
             return shape._json_types.issuperset(map(type, value)) and all(map(shape._is_written, value))
-        if tuple(value) != self._names or not all(map(_is_member, self._field_json_types, map(type, value.values()))):
+        if tuple(value) != self._names:
             return False
-        for name, shape in self._spelt:
+        for name, allowed in self._field_json_types:
+            if type(value[name]) not in allowed:
+                return False
+        for name in self._times:
+            if value[name] is not None and not _is_written_time(value[name]):
+                return False
+        for name, shape in self._nested:
             if not shape._is_written(value[name]):
                 return False
         return True
@@ -130,9 +138,9 @@ class _Instances(list[Any]):
 
 
 @functools.lru_cache(maxsize=1024)
-def _page_reader(model: Any) -> Callable[[bytearray], _Instances | None] | None:
+def _page_reader(model: Any) -> Callable[[bytes | bytearray], _Instances | None] | None:
     """Returns a function that reads an array of documents, or gives None if a value needs a conversion."""
-    def read(data: bytearray) -> _Instances | None:
+    def read(data: bytes | bytearray) -> _Instances | None:
         try:
             return _Instances(adapter.validate_json(data, strict=True))
         except (TypeError, ValueError):
@@ -144,3 +152,22 @@ def _page_reader(model: Any) -> Callable[[bytearray], _Instances | None] | None:
     # Most strings differ from document to document, so pydantic's cache of them would cost more than it saves.
     adapter = sys.modules["pydantic"].TypeAdapter(types.GenericAlias(list, model), config={"cache_strings": False})
     return read
+
+
+@functools.lru_cache(maxsize=1024)
+def _document_reader(model: Any) -> Callable[[bytearray], Any] | None:
+    """Like _page_reader(), for one document."""
+    read_page, skipped = _page_reader(model), 0
+
+    def read(data: bytearray) -> Any:
+        nonlocal skipped
+        assert read_page
+        if skipped > 0:
+            skipped -= 1
+        elif instances := read_page(b"[%b]" % data):
+            return instances[0]
+        else:  # The next documents probably need the same conversion, and would all be read twice.
+            skipped = _SKIPPED_AFTER_FAILURE
+        return None
+
+    return read if read_page else None

@@ -36,9 +36,9 @@ class _Sockets:
         connection, address, parser = self._take(node, request)
         try:
             try:
-                unsent = memoryview(request.encode(node))
-                while unsent:
-                    unsent = unsent[_watched(node, request, connection, seconds, connection.send, unsent):]
+                unsent: bytes | memoryview = request.encode(node)
+                while (sent := _watched(node, request, connection, seconds, connection.send, unsent)) < len(unsent):
+                    unsent = memoryview(unsent)[sent:]
             except (BrokenPipeError, ConnectionResetError):
                 pass  # A node that rejects a large body may close the connection early. Its response says why.
             parser.method, response = request.method, None

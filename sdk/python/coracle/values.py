@@ -8,7 +8,7 @@ import re
 import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from datetime import date, datetime, timezone
+from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
 from typing import Any, Literal, get_args
@@ -52,7 +52,7 @@ class _Change:
 class _Encoded:
     """A body that is sent as it is. The response to NDJSON is read as a list."""
 
-    text: str
+    text: str | bytes
     is_ndjson: bool = False
     is_exact: bool = False  # The response is read with _parse_exactly().
 
@@ -75,6 +75,8 @@ _TimeFormat = Literal["javascript", "isoformat"]
 
 _MARK = _new_id()  # json.dumps() sees a Decimal as a string that begins with this
 _split_at_decimals = re.compile(f'"{_MARK}([^"]+)"').split
+_TWO_DIGITS = [f"{number:02}" for number in range(100)]
+_NO_OFFSET = timedelta(0)
 
 
 def _utc_text(time: datetime, is_exact: bool) -> str:
@@ -83,8 +85,13 @@ def _utc_text(time: datetime, is_exact: bool) -> str:
 
 def _encode_other(time_format: _TimeFormat, value: Any) -> object:
     if type(value) is datetime and time_format == "javascript" and not value.microsecond % 1000:
-        if (text := value.isoformat("T", "milliseconds"))[23:] == "+00:00":  # A time that was read needs no conversion.
-            return text[:23] + "Z"
+        # A time that was read needs no conversion. isoformat() would take three times as long.
+        if value.utcoffset() == _NO_OFFSET and value.year >= 1000:
+            two, hundredths, last = _TWO_DIGITS, value.microsecond // 10_000, value.microsecond // 1000 % 10
+            return (
+                f"{value.year}-{two[value.month]}-{two[value.day]}T"
+                f"{two[value.hour]}:{two[value.minute]}:{two[value.second]}.{two[hundredths]}{last}Z"
+            )
     if isinstance(value, Decimal) and value.is_finite():
         return f"{_MARK}{value}"
     if isinstance(value, datetime) and value.utcoffset() is not None:
@@ -110,12 +117,9 @@ def _encode_other(time_format: _TimeFormat, value: Any) -> object:
     raise TypeError(f"JSON cannot hold a value that is {_describe(value)}. Convert it first.")
 
 
-_ENCODERS = {
-    each: json.JSONEncoder(
-        ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=functools.partial(_encode_other, each)
-    )
-    for each in get_args(_TimeFormat)
-}
+_OTHER_ENCODERS = {each: functools.partial(_encode_other, each) for each in get_args(_TimeFormat)}
+_encode_string: Callable[[str], str] = vars(json.encoder)["encode_basestring"]  # Older stubs of mypy lack it.
+_new_c_encoder = getattr(json.encoder, "c_make_encoder", None)  # Only CPython has it.
 
 
 def _stringify(value: object, time_format: _TimeFormat = "javascript") -> str:
@@ -124,18 +128,30 @@ def _stringify(value: object, time_format: _TimeFormat = "javascript") -> str:
         return repr(value)
     if type(value) is bool:
         return "true" if value else "false"
-    text = _ENCODERS[time_format].encode(value)
+    if type(value) is str:
+        return _encode_string(value)
+
+    default = _OTHER_ENCODERS[time_format]
+    if _new_c_encoder:  # json.dumps() does just this, but its way there takes longer than a small value.
+        encode = _new_c_encoder({}, default, _encode_string, None, ":", ",", False, False, False)
+        text = "".join(encode(value, 0))
+    else:
+        text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=default)
     return "".join(_split_at_decimals(text)) if _MARK in text else text
 
 
 # ---- Reading
 
 _INT_DIGITS_MAX = 1000  # int() refuses very long numbers
+_SAMPLE_BYTES = 4096
+_BYTES_PER_FRACTION_MIN = 50  # A search of so many bytes for long numbers takes as long as the check of one fraction.
 _SHAPES = bytes.maketrans(b"123456789.+-E", b"000000000000e")
 _find_long_exponent = re.compile(rb"e000+(?![^,\]}\s])").search  # A UUID or a hash may look alike, but goes on.
 
 
 def _parse_float(text: str) -> float | Decimal:
+    if len(text) <= 15 and "e" not in text and "E" not in text:  # A float holds any number of 15 digits.
+        return float(text)
     number = float(text)
     return number if repr(number) == text or Decimal(repr(number)) == Decimal(text) else Decimal(text)
 
@@ -146,13 +162,20 @@ def _parse_int(text: str) -> int | Decimal:
 
 def _json_parser(parse_float: Callable[[str], Any] | None) -> Callable[[bytes | bytearray], Any]:
     """Returns a function that parses JSON. Without `parse_float`, a fraction is a float unless that would round it."""
-    unchecked = json.JSONDecoder(parse_float=parse_float)
+    unchecked = json.JSONDecoder()
+    checks_fractions = json.JSONDecoder(parse_float=parse_float or _parse_float)
     careful = json.JSONDecoder(parse_float=parse_float or _parse_float, parse_int=_parse_int)
 
     def parse(data: bytes | bytearray) -> Any:
-        text, shape = data.decode(), data.translate(_SHAPES)
-        # A float holds any number of 15 digits whose exponent is small.
-        decoder = careful if b"0000000000000000" in shape or _find_long_exponent(shape) else unchecked
+        text, size = data.decode(), len(data)
+        # A very long integer shows even if only every 20th byte is looked at.
+        if size > _INT_DIGITS_MAX and b"0" * (_INT_DIGITS_MAX // 20) in data[::20].translate(_SHAPES):
+            decoder = careful
+        elif parse_float or data.count(b".", 0, _SAMPLE_BYTES) * _BYTES_PER_FRACTION_MIN <= min(size, _SAMPLE_BYTES):
+            decoder = checks_fractions
+        else:  # Among many fractions, one search is quicker.
+            shape = data.translate(_SHAPES)
+            decoder = checks_fractions if b"0" * 16 in shape or _find_long_exponent(shape) else unchecked
         if text[:1] == "{" and text[-1] == "}":  # This saves the search for spaces, a third of a small document's time.
             value, end = decoder.raw_decode(text)
             if end == len(text):

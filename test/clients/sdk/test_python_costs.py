@@ -5,7 +5,7 @@ import json
 import random
 import sys
 import threading
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from decimal import Decimal
 from typing import Optional
 
@@ -121,6 +121,49 @@ def test_a_number_keeps_its_digits_wherever_it_stands(number):
     for text in ("%s", "[%s]", "[%s,1]", '{"hash":"3e1234f","n":%s}', "[%s\n]", '{"n":%s} '):
         data = (text % number).encode()
         assert repr(values._json_parser(None)(data)) == repr(json.loads(data, parse_float=values._parse_float))
+
+
+@pytest.mark.parametrize("filler", ['"text"', "0.5"])
+def test_a_long_number_is_found_among_few_and_many_fractions(filler):
+    for number in ("1e400", "0.12345678901234567890", "1234567.8901234", "7" * 1000, "7" * 1001, "-" + "7" * 1000):
+        for count in (*range(25), 2000):
+            data = f"[{f'{filler},' * count}{number}]".encode()
+            expected = json.loads(data, parse_float=values._parse_float, parse_int=values._parse_int)
+            assert repr(values._json_parser(None)(data)) == repr(expected)
+
+
+def test_a_time_in_utc_is_spelt_as_any_other():
+    dice, east = random.Random(1), timezone(timedelta(hours=2))
+    for _ in range(2000):
+        time = datetime(1, 1, 2, tzinfo=timezone.utc) + timedelta(milliseconds=dice.randrange(3 * 10**14))
+        assert values._stringify(time) == values._stringify(time.astimezone(east))
+
+
+@pytest.mark.parametrize("new_c_encoder", [values._new_c_encoder, None])
+def test_json_is_the_same_without_the_encoder_of_cpython(monkeypatch, new_c_encoder):
+    monkeypatch.setattr(values, "_new_c_encoder", new_c_encoder)
+    given = {"ü": [1.5, None, "\n"], 7: Decimal("1.50"), "at": NOON}
+    assert values._stringify(given) == '{"ü":[1.5,null,"\\n"],"7":1.50,"at":"2026-03-01T12:00:00.000Z"}'
+    given["self"] = given
+    for wrong, message in ((given, "Circular"), ([float("nan")], "Out of range")):
+        with pytest.raises(ValueError, match=message):
+            values._stringify(wrong)
+
+
+def test_a_model_reads_single_documents_with_and_without_conversions(of, plain):
+    parcels = of(Parcel)
+    plain.add_all([{"id": "exact", "tries": 7}, {"id": "text", "tries": "7"}, {"id": "wrong", "tries": "many"}])
+    for id in ["exact", "text", *25 * ["exact"], "text"]:
+        assert parcels.get(id) == parcels.patch(id, {"scans": []}) == Parcel(id=id, tries=7)
+    with pytest.raises(ValueError, match="The patch was stored"):
+        parcels.patch("wrong", {"scans": []})
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_an_import_checks_each_instance(of, plain):
+    parcels = of(Parcel)
+    ids = parcels.add_all([Parcel(tries=1), Parcel(tries=2), Parcel(id="a", tries=3), changed(Parcel(), tries="4")])
+    assert [each["tries"] for each in plain.get_many(ids)] == [1, 2, 3, 4]
 
 
 def test_a_header_is_found_without_parsing_all(db):
