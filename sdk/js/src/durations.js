@@ -3,8 +3,7 @@
 import { namesIn, stepsOfPath } from './encode.js';
 import { filtersIn } from './expressions.js';
 import { COMPARES, operatorsIn } from './filter.js';
-import { encodeDerived, locateField } from './joins.js';
-import { modelOf } from './model.js';
+import { encodeDerived, locateField, someModel } from './joins.js';
 import { alternativesOf, childSchema, rulesOf, searchFor } from './zod.js';
 
 /** @import { Derived } from './joins.js' */
@@ -25,7 +24,7 @@ const hasDurationAt = (schema, steps) =>
 /** @param {unknown} collection @param {Derived} options @param {unknown} filter a valid one, or none
  *  @param {unknown[]} orders such as `sort` */
 export function refuseOrderOfDurations(collection, options, filter, ...orders) {
-  if (!options.join && !containsDuration(modelOf(collection))) return;
+  if (!someModel(collection, options.join, containsDuration)) return;
   const isRange = (/** @type {string} */ operator) => COMPARES.includes(operator.replace(/Field$/, ''));
   const expressions = Object.values(encodeDerived({ compute: options.compute }).compute ?? {});
   const filters = [filter ?? {}, ...filtersIn(expressions)];

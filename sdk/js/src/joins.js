@@ -107,6 +107,14 @@ export function locateField(collection, { join, compute }, steps) {
   return DOCUMENT_KINDS.some((kind) => kind in part) ? locateField(targetOf(part), part, steps.slice(1)) : { steps };
 }
 
+/** Tells whether the model of the collection, or of a joined one at any depth, passes the test.
+ *  @param {unknown} collection @param {Joins | undefined} joins valid ones @param {(model: any) => boolean} test
+ *  @returns {boolean} */
+export function someModel(collection, joins, test) {
+  if (test(modelOf(collection))) return true;
+  return Boolean(joins) && givenJoins(joins).some(([, part]) => someModel(targetOf(part), part.join, test));
+}
+
 /** Returns the collections of a read's joins and $has, at any depth.
  *  @param {{path?: string, filter?: any, join?: Joins}} read as it is sent @returns {string[]} */
 export function relatedCollections({ filter, join }) {
@@ -129,7 +137,8 @@ function resultReviver(part) {
   const reviveJoined = DOCUMENT_KINDS.some((kind) => kind in part) && documentReviver(targetOf(part), part);
   if (!reviveJoined) return undefined;
   return (result) => {
-    for (const joined of [result ?? []].flat()) reviveJoined(joined);
+    if (Array.isArray(result)) result.forEach(reviveJoined);
+    else if (result) reviveJoined(result);
     return result;
   };
 }
@@ -147,21 +156,31 @@ export function documentReviver(collection, { join, compute }) {
     // A total may hide a field of the model, whose type would round it.
     const values = derived.map(({ name }) => document[name]);
     reviveDocument(collection, document);
-    for (const [i, { name, revive }] of derived.entries()) document[name] = revive ? revive(values[i]) : values[i];
+    for (let i = 0; i < derived.length; i++) {
+      const { name, revive } = derived[i];
+      document[name] = revive ? revive(values[i]) : values[i];
+    }
   };
 }
 
 /** Returns a function that revives a group in place, if a model may take part.
  *  @param {unknown} collection @param {Derived} options @returns {((row: any) => void) | undefined} */
 export function groupReviver(collection, options) {
-  if (!modelOf(collection) && !options.join) return undefined;
-  return ({ group, min = {}, max = {} }) => {
-    for (const values of [group, min, max]) {
-      for (const field of Object.keys(values)) {
-        const { model, steps } = locateField(collection, options, stepsOfPath(field));
-        values[field] = reviveAt(model, steps, values[field]);
-      }
+  if (!someModel(collection, options.join, Boolean)) return undefined;
+
+  /** All groups have the same fields, so each is located once. @type {Map<string, ReturnType<typeof locateField>>} */
+  const places = new Map();
+  const reviveValues = (/** @type {Record<string, unknown>} */ values) => {
+    for (const field of Object.keys(values)) {
+      let place = places.get(field);
+      if (!place) places.set(field, (place = locateField(collection, options, stepsOfPath(field))));
+      values[field] = reviveAt(place.model, place.steps, values[field]);
     }
+  };
+  return ({ group, min, max }) => {
+    reviveValues(group);
+    if (min) reviveValues(min);
+    if (max) reviveValues(max);
   };
 }
 
