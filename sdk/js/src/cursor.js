@@ -12,6 +12,7 @@ import { finishPage, listQuery, pageRequest } from './queries.js';
 /** @import { Coracle } from './client.js' */
 
 const CURSOR_TEXT = /^[\w-]{1,8192}$/;
+const BEYOND_ASCII = /[^\0-\x7f]/;
 const CURSOR_REFUSAL = /parameter after\b|^The list cannot continue/;
 const AFTER_BYTES_MAX = 4098; // as a JSON string; a node gives no longer one
 
@@ -21,18 +22,23 @@ function invalidCursor(cause) {
   return new CoracleError({ code: 'invalid_cursor', status: 400, detail }, { cause });
 }
 
-/** @param {string} text */
-function encodeCursor(text) {
-  const base64 = btoa(String.fromCharCode(...new TextEncoder().encode(text)));
-  return base64.replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+/** Returns the text's UTF-8, with a character for each byte. @param {string} text */
+const bytesOfText = (text) => (BEYOND_ASCII.test(text) ? String.fromCharCode(...new TextEncoder().encode(text)) : text);
+
+/** @param {string} bytes a character for each */
+function textOfBytes(bytes) {
+  if (!BEYOND_ASCII.test(bytes)) return bytes;
+  return new TextDecoder().decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
 }
+
+/** @param {string} text */
+const encodeCursor = (text) => btoa(bytesOfText(text)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 
 /** Returns the node's `after`. @param {unknown} cursor @param {string} order */
 function decodeCursor(cursor, order) {
   if (typeof cursor !== 'string' || !CURSOR_TEXT.test(cursor) || cursor.length % 4 === 1) throw invalidCursor();
-  const bytes = Uint8Array.from(atob(cursor.replaceAll('-', '+').replaceAll('_', '/')), (byte) => byte.charCodeAt(0));
-  const after = new TextDecoder().decode(bytes).slice(order.length);
-  const isTooLong = new TextEncoder().encode(JSON.stringify(after)).length > AFTER_BYTES_MAX;
+  const after = textOfBytes(atob(cursor.replaceAll('-', '+').replaceAll('_', '/'))).slice(order.length);
+  const isTooLong = bytesOfText(JSON.stringify(after)).length > AFTER_BYTES_MAX;
   if (isTooLong || encodeCursor(order + after) !== cursor) throw invalidCursor();
   return after;
 }

@@ -18,9 +18,9 @@ export class FieldsSince {
     return reply;
   }
 
-  /** Returns a request's headers. @param {string[]} others further preferences @returns {Record<string, string>} */
-  headers(...others) {
-    const all = this.revision ? [...others, `fields-since=${this.revision}`] : others;
-    return all.length > 0 ? { Prefer: all.join(', ') } : {};
+  /** Returns a request's headers, if it needs any. @param {string} [others] further preferences */
+  headers(others) {
+    if (!this.revision) return others ? { Prefer: others } : undefined;
+    return { Prefer: `${others ? `${others}, ` : ''}fields-since=${this.revision}` };
   }
 }

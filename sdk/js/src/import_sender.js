@@ -68,7 +68,7 @@ export class ImportSender {
   /** @param {string} path @param {string} encoded @param {Record<string, string>} others headers
    *  @param {any[]} results */
   async #send(path, encoded, others, results) {
-    const prefer = this.#fieldsSince.headers(`change=${this.changeId}`, this.#attemptId);
+    const prefer = this.#fieldsSince.headers(`change=${this.changeId}, ${this.#attemptId}`);
     const headers = { 'Content-Type': 'application/x-ndjson', ...prefer, ...others };
     const options = { encoded, headers, raw: true, signal: this.#signal };
     const { reply } = await sendNotingDoubt(this.#db, 'POST', path, options);

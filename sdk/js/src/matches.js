@@ -14,7 +14,8 @@ import { parse, stringify } from './json.js';
  *  @typedef {{name: string, selection: Selection, parameters: Record<string, any>, signal?: AbortSignal,
  *             attemptSeconds?: number, retrySeconds?: number, fieldsSince?: FieldsSince}} Matches */
 
-/** `next` is the next page's `after`, or for groups its `offset`. Only a GET tells the number `examined`.
+/** `next` is the next page's `after`, or for groups its `offset`. Only a GET with a next page tells the number
+ *  `examined`.
  *  @typedef {{documents: any[], count: number, next: string | number | null, examined?: number}} Page */
 
 export const PAGE_MAX = 1000; // of a GET
@@ -29,10 +30,12 @@ const QUICK_IDS_BYTES_MAX = 256;
 export const relatedTo = ({ selection, parameters }) =>
   relatedCollections({ filter: selection.rest, join: parameters.join });
 
-/** @param {string} path @param {Matches} matches */
-function urlOf(path, { selection: { conditions, rest }, parameters }) {
+/** @param {string} path @param {Selection} selection @param {Matches['parameters']} parameters */
+function urlOf(path, { conditions, rest }, parameters) {
+  const { compute, having } = parameters;
+  if (!rest && !compute && !having) return path + query(parameters, conditions);
   const asText = (/** @type {unknown} */ json) => json && stringify(json);
-  const texts = { filter: asText(rest), compute: asText(parameters.compute), having: asText(parameters.having) };
+  const texts = { filter: asText(rest), compute: asText(compute), having: asText(having) };
   return path + query(Object.assign({}, parameters, texts), conditions);
 }
 
@@ -87,40 +90,51 @@ export async function fetchReads(db, reads, options) {
 /** The node lacks the memory, or a proxy passes only GET. @param {any} error */
 const isRefusedRead = (error) => error?.status >= 400 && error.status < 500;
 
-/** Only a read of /v1/reads can return a long page. If it is refused, a GET with the highest limit takes its place.
- *  A GET has a limit of at least 1, so a header tells the node that a count needs no document.
+/** @param {Matches} matches @param {number} limit */
+const withLimit = (matches, limit) => ({ ...matches, parameters: { ...matches.parameters, limit } });
+
+/** @param {Matches} matches @param {string} [preference] @returns {Options} */
+function optionsOfPage({ signal, attemptSeconds, retrySeconds, fieldsSince = new FieldsSince() }, preference) {
+  return { signal, attemptSeconds, retrySeconds, headers: fieldsSince.headers(preference) };
+}
+
+/** @param {Coracle} db @param {Matches} matches @returns {Promise<Page>} */
+async function postPage(db, matches) {
+  const { results, revision } = await fetchReads(db, [readOf(matches)], optionsOfPage(matches));
+  if (matches.fieldsSince) matches.fieldsSince.revision ||= revision;
+  return results[0];
+}
+
+/** A GET has a limit of at least 1, so a header tells the node that a count needs no document.
  *  @param {Coracle} db @param {Matches & {isGrouped?: boolean}} matches @returns {Promise<Page>} */
-export async function fetchPage(db, matches) {
-  const { name, parameters, isGrouped, signal, attemptSeconds, retrySeconds } = matches;
-  const { fieldsSince = new FieldsSince() } = matches;
-  const options = { signal, attemptSeconds, retrySeconds, headers: fieldsSince.headers() };
-  const isCount = !isGrouped && parameters.limit === 0;
-  const get = async (/** @type {string} */ url) => {
-    const forGet = isCount ? { ...options, headers: fieldsSince.headers('documents=none') } : options;
-    const { body, headers } = fieldsSince.note(await db.request('GET', url, forGet));
-    const link = /(\?[^>]*)>; rel="next"/.exec(headers.get('Link') ?? '')?.[1];
-    const next = link ? new URLSearchParams(link).get('after') : null;
-    const examined = Number(/examined;desc=(\d+)/.exec(headers.get('Server-Timing') ?? '')?.[1] ?? 0);
-    return { documents: body, count: Number(headers.get('X-Total-Count')), next, examined };
-  };
-  const post = async (/** @type {Matches} */ page) => {
-    const { results, revision } = await fetchReads(db, [readOf(page)], options);
-    fieldsSince.revision ||= revision;
-    return results[0];
-  };
-  if (relatedTo(matches).length > 0) return post(matches);
-  const isLong = !isGrouped && parameters.limit > PAGE_MAX;
-  if (isLong) {
-    try {
-      return await post(matches);
-    } catch (error) {
-      if (!isRefusedRead(error)) throw error;
-    }
-  }
-  const limit = isLong ? PAGE_MAX : parameters.limit === 0 ? 1 : parameters.limit;
-  const short = { ...matches, parameters: { ...parameters, limit } };
-  const url = urlOf(`/v1/collections/${segment(name)}`, short);
-  return url.length > SHORT_URL_BYTES_MAX ? post(short) : get(url);
+async function getPage(db, matches) {
+  const { name, selection, parameters, isGrouped } = matches;
+  const isEmpty = parameters.limit === 0;
+  const page = isEmpty ? withLimit(matches, 1) : matches;
+  const url = urlOf(`/v1/collections/${segment(name)}`, selection, page.parameters);
+  if (url.length > SHORT_URL_BYTES_MAX) return postPage(db, page);
+
+  const isCount = isEmpty && !isGrouped;
+  const reply = await db.request('GET', url, optionsOfPage(matches, isCount ? 'documents=none' : undefined));
+  matches.fieldsSince?.note(reply);
+  const { body, headers } = reply;
+  const link = headers.get('Link');
+  const search = link && /(\?[^>]*)>; rel="next"/.exec(link)?.[1];
+  const next = search ? new URLSearchParams(search).get('after') : null;
+  const examined = next ? Number(/examined;desc=(\d+)/.exec(headers.get('Server-Timing') ?? '')?.[1] ?? 0) : 0;
+  return { documents: body, count: Number(headers.get('X-Total-Count')), next, examined };
+}
+
+/** Only a read of /v1/reads can return a long page. If it is refused, a GET with the highest limit takes its place.
+ *  @param {Coracle} db @param {Matches & {isGrouped?: boolean}} matches @returns {Promise<Page>} */
+export function fetchPage(db, matches) {
+  if (relatedTo(matches).length > 0) return postPage(db, matches);
+  const isLong = !matches.isGrouped && matches.parameters.limit > PAGE_MAX;
+  if (!isLong) return getPage(db, matches);
+  return postPage(db, matches).catch((error) => {
+    if (!isRefusedRead(error)) throw error;
+    return getPage(db, withLimit(matches, PAGE_MAX));
+  });
 }
 
 /** Sends a change by filter, or a claim.
@@ -128,8 +142,8 @@ export async function fetchPage(db, matches) {
  *  @param {(url: string, body?: string) => Promise<R>} send */
 export function sendChange(matches, more, patch, send) {
   const path = `/v1/collections/${segment(matches.name)}`;
-  const parameters = { ...matches.parameters, ...more };
-  const url = urlOf(path, { ...matches, parameters });
+  const parameters = Object.assign({}, matches.parameters, more);
+  const url = urlOf(path, matches.selection, parameters);
   if (url.length <= SHORT_URL_BYTES_MAX) return send(url, patch);
   const body = `{"filter":${stringify(matches.selection.whole)}${patch ? `,"patch":${patch}` : ''}}`;
   return send(path + query({ ...parameters, filter: 'body' }), body);
@@ -141,16 +155,15 @@ export function changesOf(db, matches) {
   if (relatedTo(matches).length > 0) {
     throw new TypeError('changes() and live() follow one collection, so they take no $has. Filter by the related ids.');
   }
-  const at = (/** @type {object} */ position) => ({
-    ...matches,
-    parameters: { collection: matches.name, ...matches.parameters, ...position },
-  });
-  if (urlOf('/v1/changes', at({ since: 0, wait_ms: 0 })).length > URL_BYTES_MAX) {
+  const parameters = { collection: matches.name, ...matches.parameters };
+  const urlAt = (/** @type {object} */ position) =>
+    urlOf('/v1/changes', matches.selection, Object.assign({}, parameters, position));
+  if (urlAt({ since: 0, wait_ms: 0 }).length > URL_BYTES_MAX) {
     throw new TypeError('The filter of changes() or live() must fit into a URL of 8 KiB. Use a shorter, wider one.');
   }
   const { fieldsSince = new FieldsSince() } = matches;
   return async (position, options) => {
-    const url = urlOf('/v1/changes', at(position));
-    return fieldsSince.note(await db.request('GET', url, { ...options, headers: fieldsSince.headers() })).body;
+    const headers = fieldsSince.headers();
+    return fieldsSince.note(await db.request('GET', urlAt(position), { headers, ...options })).body;
   };
 }

@@ -77,29 +77,32 @@ export function encodeExpand(expand) {
   return expand && Object.entries(expand).map(encode).join();
 }
 
-/** An empty search box finds everything. @param {api.RankedSearch<any>} options */
-function textParameters(options) {
-  const { q, search, match, words } = options;
-  const unranked = searchParameters(q, search);
-  return match?.trim() ? { ...unranked, match, words } : unranked;
+/** Adds the parameters of a search. An empty search box finds everything.
+ *  @param {Query['parameters']} parameters @param {api.RankedSearch<any>} options */
+function addSearch(parameters, { q, search, match, words }) {
+  if (q) Object.assign(parameters, searchParameters(q, search));
+  if (match?.trim()) Object.assign(parameters, { match, words });
 }
 
 /** @param {keyof typeof DEFAULT_LIMITS} call @param {unknown} collection @param {unknown} filter
  *  @param {api.ListOptions<any> & Derived & {expand?: any, withScore?: boolean}} [given] @returns {Query} */
 export function listQuery(call, collection, filter, given) {
   const options = checkOptions(READ_CALLS[call], given);
-  const { sort, collation, nulls, limit, offset, fields, expand, match, signal } = options;
+  const { sort, collation, nulls, limit, offset, fields, expand, signal } = options;
   const hasScores = isOn(options.withScore);
   const count = call === 'page' ? undefined : false;
   const { join, compute } = encodeDerived(options);
+  /** @type {Query['parameters']} */
   const parameters = { sort, collation, nulls, offset, fields, expand: encodeExpand(expand), join, compute, count };
-  const scores = { with: hasScores && match?.trim() ? 'score' : undefined };
+  addSearch(parameters, options);
+  if (hasScores && parameters.match) parameters.with = 'score';
+
   const selection = encodeFilter(filter);
   refuseOrderOfDurations(collection, options, filter, sort);
   return {
     name: nameOf(collection),
     selection,
-    parameters: Object.assign(parameters, textParameters(options), scores),
+    parameters,
     limit: Number(limit ?? DEFAULT_LIMITS[call]),
     expanded: expand ? Object.values(expand).map(nameOf) : [],
     hasScores,
@@ -114,7 +117,8 @@ export function countQuery(collection, filter, given) {
   const options = checkOptions(READ_CALLS.count, given);
   const { join, compute, signal } = options;
   const wanted = listQuery('page', collection, filter, { limit: 0, fields: 'id', join, compute, signal });
-  return { ...wanted, parameters: { ...wanted.parameters, ...textParameters(options) } };
+  addSearch(wanted.parameters, options);
+  return wanted;
 }
 
 /** A node knows a period by its edge, and not by the name that the client gives it.
@@ -161,10 +165,15 @@ export function groupsQuery(collection, filter, given) {
     throw new TypeError('groups() needs by, sum, min, max, avg or countDistinct.');
   }
   const { edges, periods } = encodeBuckets(options.buckets, by);
-  const grouping = { group: by, buckets: edges, sum, min, max, avg, having: encodeHaving(options.having, periods) };
-  const parameters = { ...grouping, ...encodeDerived(options), sort, collation, nulls, offset };
-  Object.assign(parameters, textParameters(options), distinctParameters(options, grouping.having));
-  const [name, selection] = [nameOf(collection), encodeFilter(filter)];
+  const having = encodeHaving(options.having, periods);
+  const { join, compute } = encodeDerived(options);
+  const parameters = {
+    group: by, buckets: edges, sum, min, max, avg, having, join, compute, sort, collation, nulls, offset,
+  };
+  addSearch(parameters, options);
+  Object.assign(parameters, distinctParameters(options, having));
+  const name = nameOf(collection);
+  const selection = encodeFilter(filter);
   refuseOrderOfDurations(collection, options, filter, min, max, sort);
   const reviveRow = groupReviver(collection, options);
   return { name, selection, parameters, limit: Number(limit), isGrouped: true, periods, reviveRow, signal };
@@ -232,7 +241,7 @@ class Pager {
 
   nextRequest() {
     const request = pageRequest(this.#wanted, this.#left, this.#position, this.#size);
-    Object.assign(request.parameters, this.#seen?.parameters);
+    if (this.#seen?.parameters) Object.assign(request.parameters, this.#seen.parameters);
     request.fieldsSince = this.#fieldsSince;
     return request;
   }
@@ -240,15 +249,19 @@ class Pager {
   /** Returns the page as the caller gets it. @param {Page} fetched for the last request */
   receive(fetched) {
     const page = finishPage(this.#wanted, fetched, this.#left);
+    const { next } = page;
     const seen = this.#seen;
-    if (seen) {
+    // One page has no document twice.
+    const isOnlyPage = next === null && !this.#position;
+    if (seen && (!isOnlyPage || seen.parameters)) {
       this.#size = nextPageSize(this.#wanted, page, this.#size);
       page.documents = page.documents.filter((row) => seen.isNew(row));
     }
-    const { next } = page;
+
     this.#left -= page.documents.length;
-    this.#position = this.#wanted.isGrouped ? { offset: next } : { after: next, offset: undefined, count: false };
     this.hasMore = this.#left !== 0 && next !== null;
+    if (!this.hasMore) return page;
+    this.#position = this.#wanted.isGrouped ? { offset: next } : { after: next, offset: undefined, count: false };
     return page;
   }
 }
@@ -275,31 +288,31 @@ export function pageRequest(wanted, left, position, size = PAGE_MAX) {
   const { name, selection, isGrouped, signal, attemptSeconds, retrySeconds, fieldsSince } = wanted;
   const limit = isGrouped ? left : Math.min(left, size);
   // In Node.js 20, a spread that is followed by a new field is several times slower than this.
-  const parameters = Object.assign({}, wanted.parameters, { limit: limit === Infinity ? undefined : limit }, position);
+  const parameters = Object.assign({}, wanted.parameters, position);
+  parameters.limit = limit === Infinity ? undefined : limit;
   return { name, selection, parameters, isGrouped, signal, attemptSeconds, retrySeconds, fieldsSince };
 }
 
-/** @param {Query} wanted @param {Page} page @param {number} left @returns {Page} */
-export function finishPage(wanted, page, left) {
-  const finished = shapePage(wanted, page, left);
-  if (wanted.reviveRow) finished.documents.forEach(wanted.reviveRow);
-  return finished;
+/** @param {any} group as a node has sent it */
+function finishGroup(group) {
+  // An average is rounded anyway, so it is a plain number.
+  if (group.avg) for (const field of Object.keys(group.avg)) group.avg[field] &&= Number(group.avg[field]);
+  if (!group.count_distinct) return;
+  group.countDistinct = group.count_distinct;
+  delete group.count_distinct;
 }
 
 /** Gives the results the form that the call returns.
  *  @param {Query} wanted @param {Page} page @param {number} left @returns {Page} */
-function shapePage({ isGrouped, periods, hasScores, parameters }, page, left) {
-  for (const group of isGrouped ? page.documents : []) {
-    // An average is rounded anyway, so it is a plain number.
-    for (const field of Object.keys(group.avg ?? {})) group.avg[field] &&= Number(group.avg[field]);
-    if (!group.count_distinct) continue;
-    group.countDistinct = group.count_distinct;
-    delete group.count_distinct;
+export function finishPage({ isGrouped, periods, hasScores, parameters, reviveRow }, page, left) {
+  let documents = page.documents.slice(0, left);
+  if (isGrouped) documents.forEach(finishGroup);
+  if (periods) {
+    documents = documents.map((row) => withPeriodName(periods, row));
+  } else if (hasScores && !parameters.match) {
+    // Without words there are no scores, but the caller expects the same shape.
+    documents = documents.map((row) => (parameters.expand ? { ...row, score: 0 } : { document: row, score: 0 }));
   }
-  const documents = page.documents.slice(0, left);
-  if (periods) return { ...page, documents: documents.map((row) => withPeriodName(periods, row)) };
-  if (!hasScores || parameters.match) return { ...page, documents };
-  // Without words there are no scores, but the caller expects the same shape.
-  const rows = parameters.expand ? documents : documents.map((document) => ({ document }));
-  return { ...page, documents: rows.map((row) => ({ ...row, score: 0 })) };
+  if (reviveRow) documents.forEach(reviveRow);
+  return { ...page, documents };
 }

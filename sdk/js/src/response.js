@@ -7,7 +7,7 @@ import { environment } from './time.js';
 
 const HEAD_BYTES_MAX = 256 * 1024;
 const HEAD_BYTES_USUAL = 512;
-const TRANSCODED_BYTES_MIN = 4096;
+const TRANSCODED_BYTES_MIN = 1024;
 const RESERVED_BYTES_MAX = 16 * 1024 * 1024; // on the word of a Content-Length
 const STATUS_LINE = /^HTTP\/1\.[01] [1-5]\d\d[ \r]/;
 
@@ -77,14 +77,17 @@ class ResponseHeaders {
   }
 }
 
+/** It is empty in older versions of Node.js. @type {any} */
+let bufferModule;
+
 /** The way through UTF-16 is much faster for a long text, but refuses bytes that are no UTF-8.
  *  @param {any} bytes a buffer @param {number} start @param {number} end @returns {string} */
 function decodeUtf8(bytes, start, end) {
   if (end - start < TRANSCODED_BYTES_MIN) return bytes.utf8Slice(start, end);
   const buffer = bytes.subarray(start, end);
-  const { transcode, isUtf8, isAscii } = environment.process.getBuiltinModule?.('node:buffer') ?? {};
-  if (!transcode || !isUtf8(buffer)) return buffer.toString();
-  return isAscii(buffer) ? buffer.latin1Slice() : transcode(buffer, 'utf8', 'utf16le').toString('utf16le');
+  const { transcode, isUtf8, isAscii } = (bufferModule ??= environment.process.getBuiltinModule?.('node:buffer') ?? {});
+  if (transcode && isAscii(buffer)) return buffer.latin1Slice();
+  return transcode && isUtf8(buffer) ? transcode(buffer, 'utf8', 'utf16le').ucs2Slice() : buffer.utf8Slice();
 }
 
 /** Collects the pieces of a body in one buffer, which no garbage collection has to copy. */

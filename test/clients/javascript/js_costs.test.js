@@ -51,3 +51,26 @@ test("a lock's signal is aborted at the release, whenever the program has asked 
   assert.deepEqual([early.reason.code, released.signal.reason.code, released.held], ['lock_lost', 'lock_lost', false]);
   await assert.rejects(db.transaction((tx) => tx.holding(released)), { code: 'lock_lost' });
 });
+
+test('cursors work with sort values in ASCII and beyond it, and damaged ones are refused', async () => {
+  const names = new Coracle(cluster.leader.url).collection('names');
+  const sorted = ['a', 'b', 'ü', '€', '😀', '😀😀'];
+  await names.addAll(sorted.map((name) => ({ name })));
+  const seen = [];
+  for (let cursor; cursor !== null; ) {
+    const { documents, next } = await names.paginate({}, { sort: 'name', limit: 1, cursor });
+    seen.push(...documents.map(({ name }) => name));
+    cursor = next;
+  }
+  assert.deepEqual(seen, sorted);
+
+  const { next } = await names.paginate({}, { sort: 'name', limit: 1 });
+  const noUtf8 = Buffer.concat([Buffer.from(next, 'base64url'), Buffer.of(0xff)]).toString('base64url');
+  await assert.rejects(names.paginate({}, { sort: 'name', cursor: noUtf8 }), { code: 'invalid_cursor' });
+});
+
+test('a sorted list of one page has only the chosen fields', async () => {
+  const few = new Coracle(cluster.leader.url).collection('few');
+  await few.addAll([{ n: 2, other: 0 }, { n: 1, other: 0 }]);
+  assert.deepEqual(await few.list({}, { sort: 'n', fields: 'n' }).toArray(), [{ n: 1 }, { n: 2 }]);
+});
