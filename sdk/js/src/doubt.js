@@ -22,8 +22,9 @@ export async function sendNotingDoubt(db, method, path, options, deadline = Infi
   // The repeat gets the time that the first attempt has given up.
   const onLeave = () => (repeat.retrySeconds = Number(db.retrySeconds) + Number(db.attemptSeconds));
   try {
-    const reply = await db.request(method, path, { ...options, retry: 'never', callerRepeats, onLeave });
-    return { reply, isRepeat: false };
+    // In Node.js 20, a spread that is followed by new fields makes each later use of the object slow.
+    const once = Object.assign({}, options, { retry: 'never', callerRepeats, onLeave });
+    return { reply: await db.request(method, path, once), isRepeat: false };
   } catch (error) {
     if (!(error instanceof Unavailable && error.outcomeUnknown && callerRepeats && now() < deadline)) throw error;
   }

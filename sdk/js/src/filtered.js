@@ -19,7 +19,6 @@ import { newId, now } from './time.js';
 /** @import { Coracle } from './client.js' */
 /** @import { Collection } from './collection.js' */
 /** @import { Matches } from './matches.js' */
-/** @import { Options } from './request.js' */
 
 const CHANGE_ALL = { ...SELECTION, limit: orNull(orWord(COUNT, 'all')), timeoutSeconds: TIMEOUT };
 const DELETE_ALL = optionsOf('deleteAll()', { ...CHANGE_ALL, atomic: FLAG }, IN_FILTER);
@@ -47,14 +46,6 @@ export async function patchMatches(db, collection, filter, changes, given) {
   return changeMatches(db, matches, patch, options);
 }
 
-/** With its key, a retry continues the change.
- *  @param {Coracle} db @param {string} method @param {string} path @param {Options} options */
-async function sendBulkChange(db, method, path, options) {
-  const deadline = now() + Number(options.attemptSeconds) * 1000;
-  const headers = { ...MINIMAL, 'Idempotency-Key': newId() };
-  return (await sendNotingDoubt(db, method, path, { ...options, headers }, deadline)).reply;
-}
-
 /** @param {Coracle} db @param {Matches} matches @param {any} patch none to delete
  *  @param {api.PatchAllOptions<any> & api.DeleteAllOptions<any> & api.Timestamps} options
  *  @returns {Promise<number>} */
@@ -63,11 +54,15 @@ async function changeMatches(db, matches, patch, options) {
   const atomic = isOn(options.atomic ?? true) ? undefined : false;
   // The limit is always sent, since the node needs one. It refuses null.
   const parameters = { limit: String(limit), ...writeParameters(options), timestamps, atomic };
-  const [method, body] = patch ? ['PATCH', stringify(patch)] : ['DELETE'];
-  const request = { attemptSeconds: +timeoutSeconds, signal };
+  const body = patch && stringify(patch);
   await findCurrentNode(db, matches.name, { signal });
-  const reply = await sendChange(matches, parameters, body, (path, encoded) =>
-    sendBulkChange(db, method, path, { ...request, encoded }),
+
+  // With its key, a retry continues the change.
+  const headers = { Prefer: MINIMAL.Prefer, 'Idempotency-Key': newId() };
+  const attemptSeconds = Number(timeoutSeconds);
+  const deadline = now() + attemptSeconds * 1000;
+  const { reply } = await sendChange(matches, parameters, body, (path, encoded) =>
+    sendNotingDoubt(db, patch ? 'PATCH' : 'DELETE', path, { attemptSeconds, signal, encoded, headers }, deadline),
   );
   return reply.body.changed;
 }

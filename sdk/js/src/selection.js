@@ -24,8 +24,10 @@ export function matchesOf(call, collection, filter, options) {
   if (call === 'claim' && relatedCollections({ filter: selection.rest }).length > 0) {
     throw new TypeError('claim() takes no $has. Find the match in a transaction, and change it by its id.');
   }
-  // Hardly any value equals a whole array, so the change would take the documents that it should spare.
-  for (const { steps, operator, operand } of operatorsIn({ $and: withRelatedFilters(filter) })) {
+  // Hardly any value equals a whole array, so the change would take the documents that it should spare. Such a
+  // condition never fits into a URL.
+  const operators = selection.rest ? operatorsIn({ $and: withRelatedFilters(filter) }) : [];
+  for (const { steps, operator, operand } of operators) {
     if (operator !== 'ne' || !Array.isArray(operand)) continue;
     throw new TypeError(
       `The filter of ${call}() on "${steps.join('.')}" has an array for ne. For several values, use notIn(). ` +
