@@ -4,7 +4,6 @@
 // Also converts a time of any form into the one by which nodes sort it.
 
 export const DAY_MS = 86_400_000;
-const EPOCH_DAY = 719_469; // 1970-01-01, if 0000-03-01 is day 1
 const STORED_TIME = /^[1-9]\d{3}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])T(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d\.\d{3}Z$/;
 const [ZERO, DASH, LETTER_T, COLON, POINT, LETTER_Z] = Array.from('0-T:.Z', (character) => character.charCodeAt(0));
 
@@ -30,23 +29,13 @@ export function isoTextOf(date) {
 /** @param {string} text @param {number} at */
 const twoDigitsAt = (text, at) => 10 * (text.charCodeAt(at) - ZERO) + text.charCodeAt(at + 1) - ZERO;
 
-/** Counts the days since 1970, faster than Date.UTC(). Its years begin in March, so that a leap day comes last.
- *  @param {number} year @param {number} month from 1 @param {number} day from 1 */
-function daysSinceEpoch(year, month, day) {
-  const years = month > 2 ? year : year - 1;
-  const leapDays = (years >> 2) - ((years / 100) | 0) + ((years / 400) | 0);
-  // From March on, each five months have 153 days.
-  const daysBeforeMonth = ((153 * ((month + 9) % 12) + 2) / 5) | 0;
-  return 365 * years + leapDays + daysBeforeMonth + day - EPOCH_DAY;
-}
-
 /** Returns nothing unless the value is a text of the stored form. @param {unknown} text */
 export function dateOfStoredTime(text) {
   if (typeof text !== 'string' || !STORED_TIME.test(text)) return undefined;
   const year = 100 * twoDigitsAt(text, 0) + twoDigitsAt(text, 2);
   const seconds = 3600 * twoDigitsAt(text, 11) + 60 * twoDigitsAt(text, 14) + twoDigitsAt(text, 17);
   const ms = 1000 * seconds + 10 * twoDigitsAt(text, 20) + text.charCodeAt(22) - ZERO;
-  return new Date(daysSinceEpoch(year, twoDigitsAt(text, 5), twoDigitsAt(text, 8)) * DAY_MS + ms);
+  return new Date(Date.UTC(year, twoDigitsAt(text, 5) - 1, twoDigitsAt(text, 8)) + ms);
 }
 
 // ---- The order of times

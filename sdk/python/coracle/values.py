@@ -8,7 +8,7 @@ import re
 import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from datetime import date, datetime, timedelta, timezone
+from datetime import date, datetime, timezone
 from decimal import Decimal
 from enum import Enum
 from typing import Any, Literal, get_args
@@ -75,8 +75,6 @@ _TimeFormat = Literal["javascript", "isoformat"]
 
 _MARK = _new_id()  # json.dumps() sees a Decimal as a string that begins with this
 _split_at_decimals = re.compile(f'"{_MARK}([^"]+)"').split
-_TWO_DIGITS = [f"{number:02}" for number in range(100)]
-_NO_OFFSET = timedelta(0)
 
 
 def _utc_text(time: datetime, is_exact: bool) -> str:
@@ -85,13 +83,8 @@ def _utc_text(time: datetime, is_exact: bool) -> str:
 
 def _encode_other(time_format: _TimeFormat, value: Any) -> object:
     if type(value) is datetime and time_format == "javascript" and not value.microsecond % 1000:
-        # A time that was read needs no conversion. isoformat() would take three times as long.
-        if value.utcoffset() == _NO_OFFSET and value.year >= 1000:
-            two, hundredths, last = _TWO_DIGITS, value.microsecond // 10_000, value.microsecond // 1000 % 10
-            return (
-                f"{value.year}-{two[value.month]}-{two[value.day]}T"
-                f"{two[value.hour]}:{two[value.minute]}:{two[value.second]}.{two[hundredths]}{last}Z"
-            )
+        if (text := value.isoformat("T", "milliseconds"))[23:] == "+00:00":  # A time that was read needs no conversion.
+            return text[:23] + "Z"
     if isinstance(value, Decimal) and value.is_finite():
         return f"{_MARK}{value}"
     if isinstance(value, datetime) and value.utcoffset() is not None:
@@ -117,9 +110,12 @@ def _encode_other(time_format: _TimeFormat, value: Any) -> object:
     raise TypeError(f"JSON cannot hold a value that is {_describe(value)}. Convert it first.")
 
 
-_OTHER_ENCODERS = {each: functools.partial(_encode_other, each) for each in get_args(_TimeFormat)}
-_encode_string: Callable[[str], str] = vars(json.encoder)["encode_basestring"]  # Older stubs of mypy lack it.
-_new_c_encoder = getattr(json.encoder, "c_make_encoder", None)  # Only CPython has it.
+_ENCODERS = {
+    each: json.JSONEncoder(
+        ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=functools.partial(_encode_other, each)
+    )
+    for each in get_args(_TimeFormat)
+}
 
 
 def _stringify(value: object, time_format: _TimeFormat = "javascript") -> str:
@@ -128,15 +124,7 @@ def _stringify(value: object, time_format: _TimeFormat = "javascript") -> str:
         return repr(value)
     if type(value) is bool:
         return "true" if value else "false"
-    if type(value) is str:
-        return _encode_string(value)
-
-    default = _OTHER_ENCODERS[time_format]
-    if _new_c_encoder:  # json.dumps() does just this, but its way there takes longer than a small value.
-        encode = _new_c_encoder({}, default, _encode_string, None, ":", ",", False, False, False)
-        text = "".join(encode(value, 0))
-    else:
-        text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=default)
+    text = _ENCODERS[time_format].encode(value)
     return "".join(_split_at_decimals(text)) if _MARK in text else text
 
 

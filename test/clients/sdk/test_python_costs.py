@@ -139,17 +139,6 @@ def test_a_time_in_utc_is_spelt_as_any_other():
         assert values._stringify(time) == values._stringify(time.astimezone(east))
 
 
-@pytest.mark.parametrize("new_c_encoder", [values._new_c_encoder, None])
-def test_json_is_the_same_without_the_encoder_of_cpython(monkeypatch, new_c_encoder):
-    monkeypatch.setattr(values, "_new_c_encoder", new_c_encoder)
-    given = {"ü": [1.5, None, "\n"], 7: Decimal("1.50"), "at": NOON}
-    assert values._stringify(given) == '{"ü":[1.5,null,"\\n"],"7":1.50,"at":"2026-03-01T12:00:00.000Z"}'
-    given["self"] = given
-    for wrong, message in ((given, "Circular"), ([float("nan")], "Out of range")):
-        with pytest.raises(ValueError, match=message):
-            values._stringify(wrong)
-
-
 def test_a_model_reads_single_documents_with_and_without_conversions(of, plain):
     parcels = of(Parcel)
     plain.add_all([{"id": "exact", "tries": 7}, {"id": "text", "tries": "7"}, {"id": "wrong", "tries": "many"}])
