@@ -290,3 +290,14 @@ def test_the_retry_of_a_folded_commit_is_replayed_behind_a_table(items):
     assert items.commit("put", headers, body={"n": 1}).status == 200
     items.declare(COUNTER)
     assert items.commit("put", headers, body={"n": 1}).header("Idempotency-Replayed") == "true"
+
+
+def test_an_outdated_schema_fails_its_condition_before_any_document_is_judged(items):
+    """The outdated schema lacks a field that documents have. Their refusal would advise removing that field."""
+    path, newer = "/schema/current?existing=fill", {"properties": COUNTER | {"colour": {"default": "red"}}}
+    assert items.declare(COUNTER).status == 201 and items.send("PUT", "/a", {}).status == 201
+    seen = {"If-Match": items.send("GET", "/schema/current").header("etag")}
+    for _ in range(2):  # as after a lost response
+        assert items.send("PUT", path, newer, seen).status == 200
+    assert items.send("PUT", path, {"properties": COUNTER | {"size": {"default": 1}}}, seen).status == 412
+    assert items.all() == [{"id": "a", "n": 10, "colour": "red"}]
