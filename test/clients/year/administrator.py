@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from client import DEADLINE_S, wait_until
+from client import DEADLINE_S, Answer, request_following, wait_until
 from cluster import Cluster
 from disks import Disks
 from node import Node
@@ -27,7 +27,9 @@ FAULTS = {"dead leader": 4, "dead leader and command": 3, "dead cluster": 2, "fr
 CHANGES_MAX = {
     "import": 12, "merge": 1, "restore": 6, "undo": 3, "declarations": 2, "delete": 1, "backup": 0, "forget": 0,
     "export": 0, "patch": 1, "schema": 1, "drop": 3, "index": 0, "reference": 0, "sync": 1, "patchAll": 1,
+    "rise by an amount": 1, "rise by a formula": 1, "prune": 1, "sql": 0,
 }
+LAST_ARCHIVE = "status:prefix=archive&sort=-status&limit=1&fields=status"
 BAD_DISK_SHARE = 0.1  # of the faults, which come just after some damage
 
 
@@ -40,6 +42,11 @@ class Undo(NamedTuple):
 
 def has_number(undo: Sequence[str]) -> bool:
     return len(undo) > 1 and undo[1].isdigit()
+
+
+def is_of_clerk(row: dict[str, Any]) -> bool:
+    """In the history, a clerk's bulk change has a single order."""
+    return row.get("collection") == "orders" and "id" in row
 
 
 def printed_undo(output: str, was_calm: bool) -> list[str]:
@@ -73,6 +80,17 @@ class Administrator:
         print("$ coracle", *words, f"\n{done.stdout}{done.stderr}")
         return done.stdout + done.stderr
 
+    def request(self, method: str, path: str, body: object = None, headers: dict[str, str] | None = None) -> Answer:
+        """Sends what a script with curl would send, to any node, and again while the cluster is unavailable."""
+        def attempt() -> Answer | None:
+            node, text = self.dice.choice(self.cluster.nodes), None if body is None else json.dumps(body)
+            response = request_following(node, method, f"/v1/collections/{path}", text, headers, DEADLINE_S)
+            return None if response.status in (307, 503, 504) else response
+
+        response = wait_until(f"{method} {path}", attempt)
+        print("$ curl -X", method, path, headers or "", f"\n{response.status} {response.body[:200]!r}")
+        return response
+
     def declarations(self) -> str:
         return self.calmly("declarations", "dump").stdout
 
@@ -82,8 +100,9 @@ class Administrator:
             node.get(f"/v1/{name}?consistency=stale").json()
             for name in ("collections", "collections/articles/1", "schemas", "references", "indexes")
         )
+        last_archive = node.get(f"/v1/collections/orders?{LAST_ARCHIVE}&consistency=stale").body
         size = 8 * sum(each["count"] for each in counts) // self.documents
-        return size, first_article.get("cents"), first_article.get("unit"), declared
+        return size, first_article.get("cents"), first_article.get("unit"), declared, last_archive
 
     def strike(self, leader: Node, kind: str, command: subprocess.Popen[str], may_kill: bool) -> None:
         """Takes the leader away in one of several ways, and waits until the cluster is whole again."""
@@ -128,7 +147,7 @@ class Administrator:
     def attempt(self, *words: Any) -> tuple[int, str]:
         """Strikes during a command, and returns its exit status and output."""
         print("$ coracle", *words)
-        kind = "merge" if "--by" in words else words[0]
+        kind = "prune" if "--prune" in words else "merge" if "--by" in words else words[0]
         self.counts["undos by number under fire"] += kind == "undo" and has_number(words)
         start = functools.partial(begin, self.cluster.folder, *self.connected(words))
         status, output = self.strike_during(kind, start, may_kill=True)
@@ -165,7 +184,7 @@ class Administrator:
         raise AssertionError(f"no node has the whole history: {history}")
 
     def in_bulk_by_mistake(self, *words: Any, is_calm: bool = False) -> Undo:
-        """Runs a bulk update or delete to its end. A repeated command has made two changes, and its printed undo
+        """Runs a bulk change or an import to its end. A repeated command has made two changes, and its printed undo
         would take back only the second."""
         since, words = self.revision(), (*words, "--yes", "--output=text")
         repetitions = self.counts[f"repeated {words[0]}"]
@@ -192,7 +211,7 @@ class Administrator:
         node, rows = wait_until("a history", lambda: self.find_history(undo.since, undo.until))
         commands = [undo.words] if undo.is_printed else [
             ["undo", str(row["number"]), *self.dice.choice([[], ["--keep-timestamps"]])]
-            for row in reversed(rows) if row["kind"] == "bulk"
+            for row in reversed(rows) if row["kind"] == "bulk" and not is_of_clerk(row)
         ]
         for words in commands:
             if not may_conflict:

@@ -36,11 +36,13 @@ class Step(NamedTuple):
     id: Any = None
     values: Row = {}  # a new row, a patch, a filter, or the key of an upsert
     options: Row = {}  # of the call; an upsert has "create", and the field "counter" that it increments
-    sql: str = ""  # the same query for SQLite
+    sql: str = ""  # the same query or change for SQLite
+    kind: str = ""  # under which it is counted, if it has found or changed something
 
 
 Task = list[Step]
 # "results" has one for each step, and so has "statuses" for upserts over HTTP. An error has "code" and "message".
+# "has_locked" tells that the clerk has worked with document locks.
 Outcome = dict[str, Any]
 
 
@@ -100,13 +102,84 @@ def demand(product: str, by: str) -> Step:
         GROUP BY status HAVING count(*) > 1 ORDER BY status""")
 
 
+def reach(product: str, by: str) -> Step:
+    """Reports how many customers have ordered a product, and how many pieces of it they still wait for."""
+    options = {
+        "join": {"ticket": {"one": "orders", "by": "order_id"}}, "by": "product", "count_distinct": f"ticket.{by}",
+        "compute": {"due": {"if": [{"ticket.status": "open"}, "quantity", 0]}}, "sum": "due",
+    }
+    return Step("groups", "lines", values={"product": product}, options=options, kind="distinct counts", sql=f"""
+        SELECT json_object('group', json_object('product', product), 'count', count(*),
+            'count_distinct', json_object('ticket.{by}', count(DISTINCT {by})),
+            'sum', json_object('due', sum(iif(status = 'open', quantity, 0))))
+        FROM lines JOIN orders ON id = order_id WHERE product = '{product}' GROUP BY product HAVING count(*) > 1""")
+
+
+def longest_absent() -> Step:
+    """Reads the customers whose last order is the oldest. Those without one would otherwise fill the page."""
+    options = {"sort": "last_order,id", "nulls": "last", "limit": 15, "fields": "id,last_order"}
+    return Step("list", "customers", values={"shop_id": HIGH_STREET}, options=options, kind="nulls last", sql=f"""
+        SELECT json_object('id', id, 'last_order', last_order) FROM customers WHERE shop_id = {HIGH_STREET}
+        ORDER BY last_order NULLS LAST, id LIMIT 15""")
+
+
+def label(order: int, by: str) -> Step:
+    """Reads what a parcel's label shows. Only the query's own `fields` chooses among those of the joins."""
+    join = {"owner": {"one": "customers", "by": by}, "lines": {"many": "lines", "by": "order_id", "sort": "id"}}
+    options = {"fields": "id,owner.id,owner.email,lines.id,lines.quantity", "join": join}
+    return Step("list", "orders", values={"id": order}, options=options, kind="fields of joins", sql=f"""
+        SELECT json_object('id', o.id, 'owner', json_object('id', c.id, 'email', email), 'lines', (
+            SELECT json_group_array(json_object('id', id, 'quantity', quantity))
+            FROM (SELECT rowid AS id, * FROM lines WHERE order_id = o.id ORDER BY rowid)))
+        FROM orders o JOIN customers c ON c.id = {by} WHERE o.id = {order}""")
+
+
+def open_orders(customer: int, by: str) -> Step:
+    return Step("list", "orders", values={by: customer, "status": "open"}, options={"fields": "id"}, sql=f"""
+        SELECT json_object('id', id) FROM orders WHERE {by} = {customer} AND status = 'open' ORDER BY id""")
+
+
+def ship(product: str, field: str, value: int) -> Step:
+    """Sends the open orders that have a product. Outside of a transaction, that is atomic only for a single order."""
+    has_product = {"$has": {"many": "lines", "by": "order_id", "filter": {"product": product}}}
+    values, options = {field: value, "status": "open"} | has_product, {"set": {"status": "sent"}}
+    return Step("patchAll", "orders", values=values, options=options, kind="updates with $has", sql=f"""
+        UPDATE orders SET status = 'sent' WHERE {field} = {value} AND status = 'open'
+        AND EXISTS (SELECT * FROM lines WHERE order_id = orders.id AND product = '{product}')""")
+
+
+def discard_empty(field: str, value: int) -> Step:
+    """Deletes orders without lines. An order that gets its first line meanwhile must stay."""
+    values = {field: value, "$not": {"$has": {"many": "lines", "by": "order_id"}}}
+    return Step("deleteAll", "orders", values=values, kind="deletes with $has", sql=f"""
+        DELETE FROM orders WHERE {field} = {value} AND NOT EXISTS (SELECT * FROM lines WHERE order_id = orders.id)""")
+
+
+def mark_down(product: str) -> Step:
+    """Takes 15 % off, until the price is so low that it rises again. SQLite counts in cents, to round exactly."""
+    formula = {
+        "field": "price", "from": 10,
+        "then": {"round": [{"times": ["price", 0.85]}, 2]}, "else": {"round": [{"plus": ["price", 12.5]}, 2]},
+    }
+    cents = "CAST(round(price * 100) AS INTEGER)"
+    return Step("compute", "products", product, options={"formula": formula}, kind="computed prices", sql=f"""
+        UPDATE products SET price = iif(price >= 10, ({cents} * 85 + 50) / 100, {cents} + 1250) / 100.0
+        WHERE sku = '{product}' RETURNING price""")
+
+
+def stamp(customer: int) -> Step:
+    """Reads a loyalty card, and writes it back with one more visit. The result is the new number."""
+    return Step("stamp", "customers", customer, kind="stamps", sql=f"""
+        UPDATE customers SET visits = visits + 1 WHERE id = {customer} RETURNING visits""")
+
+
 def upsert(table: str, key: Row, counter: str, **create: Any) -> Step:
     """The counter in the result tells the order of several calls with the same key."""
     return Step("upsert", table, values=key, options={"create": create | {counter: 1}, "counter": counter})
 
 
 def needs_no_client(task: Task) -> bool:
-    return all(step.call == "upsert" for step in task) or [step.call for step in task] == ["insert"]
+    return all(step.call == "upsert" for step in task) or [step.call for step in task] in (["insert"], ["stamp"])
 
 
 def upserted_rows(task: Task, outcome: Outcome, table: str) -> list[Row]:
@@ -139,7 +212,7 @@ class Business:
         self.is_migrating = False
         self.lacks_index = False  # of the articles' suppliers and numbers
         self.wrong_unit = ""  # that a mistaken patch gives to the articles, until its undo has ended
-        self.price_rise = 0  # in cents, while a bulk update adds it to the articles
+        self.price_rise = ""  # the new cents in SQL, while a bulk update gives them to the articles
         self.is_suspended: Callable[[Task], bool] = lambda task: False
         self.in_round = threading.Lock()
         self.month = 0
@@ -206,6 +279,17 @@ class Business:
             [[line], [line, visits[0]], [Step("delete", "orders", order)]],
         ])
 
+    def draw_tidying(self, product: str) -> list[Task]:
+        """Some clerks discard an empty order, while others give it a line."""
+        by = self.customer_field
+        order, customer = self.dice.choice(self.books.sql.execute(f"""
+            SELECT o.id, c.id FROM orders o JOIN customers c ON c.id = {by}
+            WHERE shop_id = {HIGH_STREET} AND o.id NOT IN (SELECT order_id FROM lines)""").fetchall() or [(0, 0)])
+        return [
+            [discard_empty("id", order)], [label(order, by), discard_empty(by, customer)],
+            [Step("insert", "lines", values={"order_id": order, "product": product})],
+        ]
+
     def draw_tasks(self) -> list[Task]:
         """The tasks of a round are about the same few rows, so that they conflict."""
         dice, by = self.dice, self.customer_field
@@ -235,8 +319,12 @@ class Business:
         invite = [Step("insert", "customers", values={"shop_id": HIGH_STREET, "email": email, "invited_by": customer})]
         pack = Step("patch", "orders", order, {"status": "packed"}, {"where": {by: customer, "status": "open"}})
         cancel = Step("delete", "orders", order, options={"where": {by: dice.choice([customer, other])}})
+        ordered = str(any_of(f"SELECT product FROM lines WHERE order_id = {order}"))
         tasks = [
             [pack], [demand(product, by), pack], [cancel], [demand(product, by)],
+            [ship(ordered, "id", order)], [open_orders(customer, by), ship(ordered, by, customer)],
+            [label(order, by)], [reach(product, by)], [reach(ordered, by), pack],
+            [longest_absent()], [*sale, longest_absent()], [mark_down(ordered)], [stamp(customer)],
             sale, sale, sale, first_sale, move, invite,
             [Step("insert", "lines", values={"order_id": order, "product": product})],
             [waiting_for(product, by), Step("patch", "orders", order, {"status": "sent"})],
@@ -248,6 +336,8 @@ class Business:
             tasks += [[Step("delete", "customers", customer)], [*move, Step("delete", "customers", customer)]] * 2
         upserts = self.draw_upserts(order, product)
         tasks = dice.choice([upserts if self.are_articles_changing() else tasks, tasks + upserts * 2, upserts])
+        if dice.random() < 0.2 and not self.are_articles_changing():
+            tasks = dice.choice([[[stamp(customer)]], self.draw_tidying(product)])  # all clerks want the same row
         tasks = [task for task in tasks if not self.is_suspended(task)] or [first_sale, move]
         return [*dice.choices(tasks, k=len(CLERKS)), dice.choice([*filter(needs_no_client, tasks)] or [invite])]
 
@@ -272,8 +362,11 @@ class Business:
                 continue
             assert "results" in outcome or outcome["code"] in REFUSALS, (language, outcome, task)
             self.counts["writes with where"] += any("where" in step.options for step in task)
+            self.counts[f"document locks in {language}"] += outcome.get("has_locked", False)
             for step, result in zip(task, outcome.get("results", [])):
                 self.counts["reports"] += step.call == "groups"
+                if step.kind and result and not self.is_migrating:
+                    self.counts[f"{step.kind} in {language}"] += 1
                 if step.call == "insert":
                     assert (step.table, result) not in self.books.used_ids, f"{step.table}/{result} came twice"
                     self.books.used_ids.add((step.table, result))
@@ -328,8 +421,9 @@ class Business:
         found, expected = ({name: each[name] for name in each.keys() - TIMESTAMPS} for each in (result, row))
         if self.wrong_unit and found.get("unit") == self.wrong_unit:
             expected["unit"] = self.wrong_unit
-        if expected.get("cents") is not None and found.get("cents") == expected["cents"] + self.price_rise:
-            expected["cents"] += self.price_rise
+        if self.price_rise and step.table == "articles":
+            if [found.get("cents")] == books.column(f"SELECT {self.price_rise} FROM articles WHERE id = {new_id}"):
+                expected["cents"] = found.get("cents")
         return row if self.agrees(found, expected) else None
 
     def replay(self, task: Task, outcome: Outcome) -> bool:
@@ -342,6 +436,14 @@ class Business:
                 if step.call in ("list", "groups"):
                     expected = [json.loads(found) for found in books.column(step.sql)]
                     if result is not None and not self.agrees(result, expected):
+                        return False
+                elif step.call in ("patchAll", "deleteAll"):
+                    if result not in (books.sql.execute(step.sql).rowcount, None):
+                        return False
+                elif step.call in ("compute", "stamp"):
+                    if not (written := books.column(step.sql)):
+                        raise sqlite3.IntegrityError("the written row is missing")
+                    if result not in (written[0], None):
                         return False
                 elif step.call == "insert":
                     new_id = books.insert(step.table, {KEYS[step.table]: result} | row)

@@ -1,5 +1,6 @@
-"""Carries out the task on each input line over plain HTTP, and prints its outcome. A task is one insert, or some
-upserts. This clerk uses no client of ours, and knows only the two rules of docs/clients.md. See business.py."""
+"""Carries out the task on each input line over plain HTTP, and prints its outcome. A task is one insert, one
+stamp, or some upserts. This clerk uses no client of ours, and retries only by the two rules of docs/clients.md. See
+business.py."""
 
 import http.client
 import itertools
@@ -14,11 +15,13 @@ ATTEMPTS_MAX = 2000
 addresses = itertools.cycle(sys.argv[1:])
 
 
-def send(method: str, path: str, body: object = None, accept: str = "application/json") -> tuple[Any, bytes]:
+def send(method: str, path: str, body: object = None, **more_headers: str) -> tuple[Any, bytes]:
     """Returns the final response and its body."""
-    headers = {"Accept": accept}
+    headers = {"Accept": "application/json"} | more_headers
     if body is not None:
-        headers |= {"Content-Type": "application/json", "Idempotency-Key": str(uuid.uuid4())}
+        headers["Content-Type"] = "application/json"
+        if not path.startswith("/v1/reads"):
+            headers["Idempotency-Key"] = str(uuid.uuid4())
     for _ in range(ATTEMPTS_MAX):
         connection = http.client.HTTPConnection(next(addresses), timeout=RESPONSE_S)
         try:
@@ -49,7 +52,7 @@ def insert(step: dict[str, Any]) -> dict[str, Any]:
 def find_id(step: dict[str, Any]) -> int | None:
     """Finds the document that has an upsert's key now. A mistake may be renaming a field of the key, so no filter can
     name it."""
-    _, lines = send("GET", f"/v1/collections/{step['table']}", accept="application/x-ndjson")
+    _, lines = send("GET", f"/v1/collections/{step['table']}", Accept="application/x-ndjson")
     for document in map(json.loads, lines.splitlines()):
         found = [document.get(name, document.get("misnamed")) for name in step["values"]]
         if str(found).lower() == str([*step["values"].values()]).lower():
@@ -74,6 +77,28 @@ def upsert(steps: list[dict[str, Any]]) -> dict[str, Any]:
     return {"results": [result["body"] for result in results], "statuses": [result["status"] for result in results]}
 
 
+def stamp(step: dict[str, Any]) -> dict[str, Any]:
+    """A document lock stops only those who ask for it, and a new leader knows none. So the write has a condition."""
+    path, lock = f"{step['table']}/{step['id']}", "new"
+    while True:
+        response, body = send("POST", f"/v1/reads?lock={lock}", {"exclusive": [path], "reads": [{"path": path}]})
+        if response.status != 200:
+            return refusal(body)
+        reply = json.loads(body)
+        lock, (card,) = reply["lock"], reply["results"]
+        if card["status"] == 404:
+            send("POST", f"/v1/reads?lock={lock}", {"reads": []})
+            return {"code": "document_not_found", "message": body.decode()}
+        visits = card["document"]["visits"] + 1
+        write = {"method": "patch", "path": path, "if_match": card["etag"], "body": {"visits": visits}}
+        response, body = send("POST", "/v1/transactions", {"operations": [write]}, Prefer=f"unlock={lock}")
+        if response.status == 200:
+            return {"results": [visits], "has_locked": reply["locked"]}
+        if refusal(body)["code"] != "precondition_failed":
+            return refusal(body)
+
+
 for line in sys.stdin:
     task = json.loads(line)
-    print(json.dumps(insert(task[0]) if task[0]["call"] == "insert" else upsert(task)), flush=True)
+    call = task[0]["call"]
+    print(json.dumps(upsert(task) if call == "upsert" else {"insert": insert, "stamp": stamp}[call](*task)), flush=True)

@@ -1,4 +1,4 @@
-"""Mistaken declarations. Each function makes one with a command, and returns its undo.
+"""Mistaken declarations and drops. Each function makes one, and returns its undo.
 
 The books never hear of these mistakes. So until the undo has ended, the clerks get no task whose outcome the missing
 table or reference would change. All other tasks go on, also in the table of the mistake."""
@@ -12,7 +12,7 @@ from business import Business, Task
 
 
 def deletes(task: Task) -> bool:
-    return any(step.call == "delete" for step in task)
+    return any(step.call in ("delete", "deleteAll") for step in task)
 
 
 def change_schema(admin: Administrator, business: Business) -> Undo:
@@ -57,13 +57,30 @@ def drop_reference(admin: Administrator, business: Business) -> Undo:
     return admin.by_mistake(table, "reference", table, field, "--remove")
 
 
-def drop_table(admin: Administrator, business: Business) -> Undo:
+def abandon_table(admin: Administrator, business: Business) -> str:
+    """Returns a table that no clerk needs from now on."""
     table = admin.dice.choice(["lines", "articles"])
     business.suspend(lambda task: f'"{table}"' in json.dumps(task) or (table == "lines" and deletes(task)))
+    return table
+
+
+def drop_table(admin: Administrator, business: Business) -> Undo:
+    table = abandon_table(admin, business)
     return admin.by_mistake(table, "drop", table, "--declarations", "--yes")
+
+
+def drop_by_script(admin: Administrator, business: Business) -> Undo:
+    """A script's URL has lost its id, which deletes nothing. Its author then adds what the refusal names."""
+    table = abandon_table(admin, business)
+    assert admin.request("DELETE", table).code == "invalid_parameter"
+    assert admin.request("GET", f"{table}?limit=1").json()
+    since = admin.revision()
+    dropped = admin.request("DELETE", f"{table}?drop=true", headers={"Idempotency-Key": f"drop-{since}"})
+    assert dropped.status == 204 and admin.request("GET", table).json() == [], dropped
+    return Undo(["undo", dropped.header("coracle-change")], True, since, admin.revision())
 
 
 MISTAKES: dict[str, Callable[[Administrator, Business], Undo]] = {
     "undone schemas": change_schema, "undone indexes": drop_index, "undone references": drop_reference,
-    "undone tables": drop_table,
+    "undone tables": drop_table, "undone drops with drop=true": drop_by_script,
 }

@@ -22,9 +22,9 @@ from typing import Any, NamedTuple
 import pytest
 from administrator import Administrator, Undo, has_number
 from background import Background
-from books import KEYS, KIOSK, TIMESTAMPS, WHOLESALE, Books, Row, article
+from books import HIGH_STREET, KEYS, KIOSK, TIMESTAMPS, WHOLESALE, Books, Row, article
 from business import CLERKS, LANGUAGES, Business, Step
-from client import wait_until
+from client import Answer, wait_until
 from cluster import Maker
 from comparison import compare
 from lines import NDJSON, results_of
@@ -38,13 +38,33 @@ ROUNDS = int(os.environ.get("CORACLE_YEAR_ROUNDS", "2"))
 ORDERS = int(os.environ.get("CORACLE_YEAR_ORDERS", "150"))
 SURPRISES = int(os.environ.get("CORACLE_YEAR_SURPRISES", "1"))
 REFERENCES = 7
+CUSTOMERS_SCHEMA = "customers/schema/current"
+# Each has the clerk's options, and the new cents in SQL.
+PRICE_RISES: dict[str, tuple[Row, str]] = {
+    "rise by an amount": ({"counter": "cents", "by": 7}, "cents + 7"),
+    "rise by a formula": (
+        {"formula": {
+            "field": "cents", "from": 50,
+            "then": {"round": [{"times": ["cents", 1.05]}, 0]}, "else": {"plus": ["cents", 3]},
+        }},
+        "iif(cents >= 50, (cents * 105 + 50) / 100, cents + 3)",
+    ),
+}
+STEP_KINDS = [
+    "updates with $has", "deletes with $has", "computed prices", "distinct counts", "nulls last", "fields of joins",
+]
 DAILY_EVENTS = [
     *(f"upserts in {language} {way}" for language in sorted({*LANGUAGES}) for way in ("alone", "transactions")),
+    *(f"{kind} in {language}" for kind in STEP_KINDS for language in ("JavaScript", "Python")),
+    *(f"{kind} in {language}" for kind in ("stamps", "document locks") for language in sorted({*LANGUAGES})),
     "upserts that shared their key", "replays of lost responses", "reports", "writes with where",
 ]
 EVENTS = [
     *DAILY_EVENTS, *MISTAKES, "merges", "faults during merge", "upserts during a merge", "faults during sync",
-    "faults during patchAll", "damaged running nodes", "damaged stopped nodes", "flipped bytes", "deleted files",
+    *(f"faults during {kind}" for kind in (*PRICE_RISES, "patchAll", "prune", "sql")),
+    "orders in dry runs", "archived orders", "lines deleted with $has", "pruned articles", "rows of coracle sql",
+    "schemas stored with If-Match", "schemas refused by If-Match",
+    "damaged running nodes", "damaged stopped nodes", "flipped bytes", "deleted files",
     "repairs by the scrub", "refused starts", "stops during repairs", "undos by number beside writers", "exported rows",
 ]
 
@@ -86,11 +106,18 @@ def live_through(year: "Year") -> None:
             orders["schema"]["properties"]["customer_id"]["x-renamed-from"] = "cust"
         business.customer_field = "customer_id"
 
-    with year.month("August: nobody has a fax any more"):
+    with year.month("August: nobody has a fax any more, and two developers edit the same table"):
+        seen = admin.request("GET", CUSTOMERS_SCHEMA)
+        assert year.add_to_customers("currency", "EUR", seen)
+        assert not year.add_to_customers("country", "DK", seen)
+        seen = admin.request("GET", CUSTOMERS_SCHEMA)
+        assert year.add_to_customers("country", "DK", seen)
+        seen = admin.request("GET", CUSTOMERS_SCHEMA)
         with year.migration("customers", "DROP COLUMN fax") as customers:
             schema = customers["schema"]
             del schema["properties"]["fax"]
             schema |= {"x-removed": ["fax"], "required": [name for name in schema["required"] if name != "fax"]}
+        assert not year.add_to_customers("language", "da", seen)  # which would bring the fax back
 
     with year.month("September: June's mistake is undone, across both migrations"):
         year.undo(mistake)
@@ -150,7 +177,8 @@ class Year:
         self.admin = Administrator(self.cluster, self.dice, len(self.books.rows()))
         self.awaits_undo = False
         kinds = [self.damage_running_node, self.damage_stopped_node, self.stop_during_repair]
-        kinds += [self.patch_and_undo, self.raise_prices]
+        kinds += [self.patch_and_undo, self.archive_orders, self.prune_and_undo, self.ask_under_fire]
+        kinds += [functools.partial(self.raise_prices, kind) for kind in PRICE_RISES]
         kinds += [functools.partial(self.merge_prices, kind) for kind in ("merge", "sync")]
         kinds += [functools.partial(self.make_and_undo, kind) for kind in MISTAKES]
         self.surprises: list[tuple[int, Callable[[], None]]] = [
@@ -180,6 +208,7 @@ class Year:
         for _ in range(ROUNDS):
             self.business.serve_round()
         self.audit(self.dice.choice(self.cluster.nodes))
+        self.report_sales(lambda *words: self.admin.calmly(*words).stdout)
 
     def delete_shop(self, shop: int, *options: str) -> Mistake:
         books_before = self.copy_books()
@@ -206,8 +235,44 @@ class Year:
             self.admin.under_fire("declarations", "apply", file, "--fill")
         self.business.is_migrating = False
         self.admin.calmly("declarations", "diff", file)
+        self.alter_books(table, alteration)
+
+    def alter_books(self, table: str, alteration: str) -> None:
         for books in (self.books, *self.copies):
             books.sql.execute(f"ALTER TABLE {table} {alteration}")
+
+    def add_to_customers(self, field: str, default: str, seen: Answer) -> bool:
+        """A developer adds a field to the schema that they have seen. Returns false if that is outdated."""
+        schema = seen.json()
+        schema["properties"][field] = {"type": "string", "default": default}
+        self.business.is_migrating = True
+        with self.serving():
+            condition = {"If-Match": seen.header("etag")}
+            response = self.admin.request("PUT", f"{CUSTOMERS_SCHEMA}?existing=fill", schema, condition)
+        self.business.is_migrating = False
+        assert response.status in (200, 412), response
+        if is_stored := response.status == 200:
+            self.alter_books("customers", f"ADD COLUMN {field} TEXT NOT NULL DEFAULT '{default}'")
+        self.audit(self.dice.choice(self.cluster.nodes))
+        self.admin.counts[f"schemas {'stored with' if is_stored else 'refused by'} If-Match"] += 1
+        return is_stored
+
+    def report_sales(self, run_command: Callable[..., str]) -> None:
+        """`coracle sql` and the books answer the same statement."""
+        statement = f"""
+            SELECT c.shop_id AS shop, status, count(DISTINCT c.id) AS buyers, max(email COLLATE BINARY) AS contact,
+                sum(quantity * CAST(round(price * 100) AS INTEGER)) AS cents,
+                rank() OVER (PARTITION BY c.shop_id ORDER BY sum(quantity) DESC) AS place
+            FROM customers c JOIN orders o ON {self.business.customer_field} = c.id
+                JOIN lines ON order_id = o.id JOIN products ON sku = product
+            GROUP BY c.shop_id, status ORDER BY shop, status"""
+        rows = [json.loads(line) for line in run_command("sql", statement).splitlines() if line.startswith("{")]
+        assert rows == [dict(row) for row in self.books.sql.execute(statement)]
+        self.admin.counts["rows of coracle sql"] += len(rows)
+
+    def ask_under_fire(self) -> None:
+        for _ in self.until_counted("faults during sql"):
+            self.report_sales(self.admin.under_fire)
 
     def counts(self) -> collections.Counter[str]:
         return self.business.counts + self.admin.counts
@@ -222,29 +287,106 @@ class Year:
     def call_under_fire(self, step: Step) -> Any:
         """Returns the result of a client's call. The client must get over the fault by itself."""
         start = functools.partial(self.business.start_bulk_call, self.dice.choice(CLERKS), step)
-        status, output = self.admin.strike_during(step.call, start, may_kill=False)
+        status, output = self.admin.strike_during(step.kind or step.call, start, may_kill=False)
         assert status == 0 and "results" in json.loads(output), output
         return json.loads(output)["results"][0]
 
-    def raise_prices(self) -> None:
+    def raise_prices(self, kind: str) -> None:
         """Each price rises once, also if the bulk update continues under another leader."""
-        business, rise = self.business, 7
-        step = Step("patchAll", "articles", options={"counter": "cents", "by": rise})
-        for _ in self.until_counted("faults during patchAll"):
+        business, (options, rise) = self.business, PRICE_RISES[kind]
+        step = Step("reprice", "articles", options=options, kind=kind)
+        for _ in self.until_counted(f"faults during {kind}"):
             business.price_rise = rise
             with self.serving():
                 changed = self.call_under_fire(step)
-            business.price_rise = 0
-            update = self.books.sql.execute(f"UPDATE articles SET cents = cents + {rise} WHERE cents >= 0")
+            business.price_rise = ""
+            update = self.books.sql.execute(f"UPDATE articles SET cents = {rise} WHERE cents >= 0")
             assert changed == update.rowcount
             self.audit(self.dice.choice(self.cluster.nodes))
 
-    def import_prices(self, prices: list[Row], key: str) -> None:
+    def archive_orders(self) -> None:
+        """A client archives the orders of one shop's ordinary customers, after a dry run. The administrator deletes
+        their lines too, and regrets it."""
+        admin, books, by = self.admin, self.books, self.business.customer_field
+        for _ in self.until_counted("faults during patchAll"):
+            shop = self.dice.choice(books.column(f"SELECT id FROM shops WHERE id != {HIGH_STREET}"))
+            patch = {"status": f"archive {admin.revision():09}"}  # progress() watches the greatest
+            ordinary = {"$has": {"one": "customers", "by": by, "filter": {"shop_id": shop, "vip": False}}}
+            orders = books.column(f"""
+                SELECT id FROM orders WHERE {by} IN (SELECT id FROM customers WHERE shop_id = {shop} AND NOT vip)""")
+            with self.serving():
+                body = {"filter": ordinary, "patch": patch}
+                dry_run = admin.request("PATCH", "orders?limit=all&filter=body&dry_run=true", body)
+            assert dry_run.json() == {"changed": len(orders), "dry_run": True}
+            self.audit(self.dice.choice(self.cluster.nodes))
+            admin.counts["orders in dry runs"] += len(orders)
+
+            with self.serving():
+                changed = self.call_under_fire(Step("patchAll", "orders", values=ordinary, options={"set": patch}))
+            assert changed == sum(books.update("orders", order, patch) for order in orders)
+            self.audit(self.dice.choice(self.cluster.nodes))
+            admin.counts["archived orders"] += changed
+
+        archived = json.dumps({"$has": {"one": "orders", "by": "order_id", "filter": patch}})
+        with self.serving():
+            undo = admin.in_bulk_by_mistake("delete", "lines", "--where", archived)
+        with self.undoing(undo):
+            delete = "DELETE FROM lines WHERE order_id IN (SELECT id FROM orders WHERE status = :status)"
+            admin.counts["lines deleted with $has"] += books.sql.execute(delete, patch).rowcount
+
+    @contextlib.contextmanager
+    def undoing(self, undo: Undo) -> Iterator[None]:
+        """The block makes the same mistake in the books. Both are then compared, undone, and compared again."""
+        before = self.books.rows()
+        yield
+        after = self.books.rows()
+        self.audit(self.dice.choice(self.cluster.nodes))
+        with self.serving():
+            self.admin.undo_bulk_changes(undo, may_conflict=False)
+        for table, key in after.keys() - before.keys():
+            self.books.delete(table, key)
+        self.books.restore({key: row for key, row in before.items() if after.get(key) != row})
+        self.audit(self.dice.choice(self.cluster.nodes))
+
+    def prune_and_undo(self) -> None:
+        """A supplier sends a wrong catalogue, which lacks articles, and has other prices and new articles. The clerks
+        keep writing the articles that it leaves as they are, and those of the other supplier."""
+        admin, books, business = self.admin, self.books, self.business
+        for _ in self.until_counted("faults during prune"):
+            first, *others = map(dict, books.sql.execute("""
+                SELECT code, supplier, number, cents FROM articles
+                WHERE supplier = 'Ahoy' AND cents IS NOT NULL ORDER BY id"""))  # progress() watches the first
+            self.dice.shuffle(others)
+            fifth = len(others) // 5
+            dearer = [row | {"cents": row["cents"] + 1} for row in (first, *others[:fifth])]
+            same = others[2 * fifth:]
+            prices = [*dearer, *same, *(article(2 * (10**6 + number)) | {"cents": number} for number in range(fifth))]
+            spared = {row["code"] for row in same}
+            business.suspend(lambda task: any(
+                row["supplier"] == "Ahoy" and row["code"] not in spared
+                for row in (step.values | step.options["create"] for step in task if step.table == "articles")
+            ))
+            options = ["--collection=articles", "--by", "code", "--existing=merge", "--where=supplier:eq=Ahoy"]
+            with self.serving():
+                undo = admin.in_bulk_by_mistake("import", self.save_prices(prices), "--prune", *options)
+            with self.undoing(undo):
+                self.merge_in_books(prices)
+                admin.counts["pruned articles"] += books.sql.execute(
+                    "DELETE FROM articles WHERE supplier = 'Ahoy' AND code NOT IN (SELECT value FROM json_each(?))",
+                    [json.dumps([row["code"] for row in prices])],
+                ).rowcount
+            business.suspend(lambda task: False)
+
+    def save_prices(self, prices: list[Row]) -> Path:
         file = self.folder / "prices.csv"
         with open(file, "w", newline="", encoding="utf-8") as text:
             writer = csv.DictWriter(text, [*prices[0]])
             writer.writeheader()
             writer.writerows(prices)
+        return file
+
+    def import_prices(self, prices: list[Row], key: str) -> None:
+        file = self.save_prices(prices)
         self.admin.under_fire("import", file, "--collection=articles", "--by", key, "--existing=merge", "--yes")
 
     def sync_prices(self, prices: list[Row], key: str) -> None:
@@ -265,15 +407,18 @@ class Year:
             with self.serving():
                 store(prices, key)
             business.price_list, business.articles_n = {}, articles_n
+            self.merge_in_books(prices)
+            self.audit(self.cluster.wait_leader())
 
-            leader, known = self.cluster.wait_leader(), self.books.column("SELECT code FROM articles")
-            ids = {document["code"]: document["id"] for document in documents_of(leader, "articles")}
-            new_ids = {("articles", ids[code]) for code in ids.keys() - known}
-            assert not new_ids & self.books.used_ids, "the merge has given an id again"
-            self.books.used_ids |= new_ids
-            for price in prices:
-                self.books.merge(price, ids[price["code"]])
-            self.audit(leader)
+    def merge_in_books(self, prices: list[Row]) -> None:
+        """New articles get the ids that Coracle has given them."""
+        leader, known = self.cluster.wait_leader(), self.books.column("SELECT code FROM articles")
+        ids = {document["code"]: document["id"] for document in documents_of(leader, "articles")}
+        new_ids = {("articles", ids[code]) for code in ids.keys() - known}
+        assert not new_ids & self.books.used_ids, "the merge has given an id again"
+        self.books.used_ids |= new_ids
+        for price in prices:
+            self.books.merge(price, ids[price["code"]])
 
     def make_and_undo(self, kind: str) -> None:
         business, declarations = self.business, json.loads(self.admin.declarations())
