@@ -219,7 +219,11 @@ class Administrator:
                 continue
             for _ in range(UNDOS_MAX):
                 output = self.under_fire(*words, f"--data-dir={node.data_dir}", "--yes", accepted=(0, INCOMPLETE))
-                if "after the count" not in output:
+                # The null that a clerk's delete puts into a customer counts as a write of all their fields.
+                if "If no later write has meant it" in output:
+                    self.counts["undos with --revert-repeated"] += 1
+                    words = [*words, "--revert-repeated"]
+                elif "after the count" not in output:
                     break
 
     def by_mistake(self, table: str, *words: Any) -> Undo:

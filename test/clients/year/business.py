@@ -287,7 +287,7 @@ class Business:
             WHERE shop_id = {HIGH_STREET} AND o.id NOT IN (SELECT order_id FROM lines)""").fetchall() or [(0, 0)])
         return [
             [discard_empty("id", order)], [label(order, by), discard_empty(by, customer)],
-            [Step("insert", "lines", values={"order_id": order, "product": product})],
+            [Step("insert", "lines", values={"order_id": order, "product": product})], [stamp(customer)],
         ]
 
     def draw_tasks(self) -> list[Task]:
