@@ -80,7 +80,7 @@ test('an inventory is live, and goes on when nodes die', { timeout: LIMIT_MS }, 
   const items = async () => JSON.parse((await ask(cluster.leader, 'GET', '/v1/collections/items')).text);
   while (!(await items()).some((item) => item.left === 1)) continue;
   await left(ada, 'Anchor').blur();
-  await ada.getByText('The document is now as "current" has it').waitFor();
+  await ada.getByText('precondition failed').waitFor();
   await ada.waitForFunction(() => document.querySelector('tbody input')?.value === '1');
 
   await bob.getByRole('row').filter({ hasText: 'Anchor' }).getByRole('button').click();
