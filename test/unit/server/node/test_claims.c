@@ -172,7 +172,10 @@ TEST(waiting_claims_are_evicted_before_proposed_ones) {
   world_run(w, 50);
   struct client *late = claim_at_once(w, LATE, "{\"taken\":true}");
   world_run(w, 50);
-  connections_limit_memory(world_node(w, world_leader(w))->connections, 0, 1024 * 1024 * 1024);
+  /* The proposed claims take about half of this bound, and all claims together more than twice as much. */
+  enum { BOUND_BYTES = 8 * 1024 * 1024 };
+  connections_limit_memory(world_node(w, world_leader(w))->connections, API_CLIENTS_MEMORY_PART * BOUND_BYTES,
+                           1024 * 1024 * 1024);
   for (size_t i = 0; i < EARLY + LATE; i++) {
     struct client *client = i < EARLY ? &early[i] : &late[i - EARLY];
     WORLD_UNTIL(w, client_answers(client) == 1, 20000);
