@@ -137,9 +137,12 @@ def test_a_null_of_a_reference_is_still_refused(twins: Twins, keeps_reference: b
     fields = FIELDS | {"owner": {"type": ["string", "null"], "not": {"const": None}}}
     twins.declare(fields)
     twins.node.request("PUT", "/v1/collections/owners/o", b"{}", {"Content-Type": "application/json"})
-    for table in "quick", "exact":
-        path = f"/v1/collections/{table}/references/owner"
-        assert twins.node.request("PUT", f"{path}?to=owners&on_delete=null").status < 300
+    # A node refuses to declare such a reference, but a backup of 0.11.0 may have one.
+    references = {"owner": {"to": "owners", "on_delete": "null"}}
+    lines = [{"collection": table, "references": references} for table in ("quick", "exact")]
+    lines = [{"coracle_backup": 10, "revision": 1, "documents": 0}, *lines, {"end": True, "documents": 0}]
+    backup, headers = "".join(json.dumps(line) + "\n" for line in lines), {"Content-Type": "application/x-ndjson"}
+    assert twins.node.request("POST", "/v1/collections?existing=replace", backup, headers).status == 200
     twins.put("a", '{"n":1}')
     twins.put("b", '{"n":1,"owner":"o"}')
     assert twins.node.request("DELETE", "/v1/collections/owners/o").status < 300
@@ -147,7 +150,8 @@ def test_a_null_of_a_reference_is_still_refused(twins: Twins, keeps_reference: b
         assert twins.node.request("DELETE", f"/v1/collections/{table}/references/owner").status < 300
 
     assert failed_ids(twins.patch({"n": 7})) == ["b"]
-    assert twins.declare(fields | PAID)["violations"] == 1
+    refusal = twins.declare(fields | PAID)
+    assert refusal["code"] == "reference_conflict" if keeps_reference else refusal["violations"] == 1
 
 
 @pytest.mark.parametrize("fields, keywords, passes", [
