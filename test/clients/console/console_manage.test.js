@@ -261,7 +261,7 @@ test("markup in an index's field and in the ids of duplicates stays text", { tim
   await choose(/^Plain/);
   await press('Make index');
   await press(`Remove the index on /${MARKUP}`);
-  await see(`Without the index on /${MARKUP}, lists of notes`);
+  await see(`Without the index on /${MARKUP}, queries on notes`);
   assert.equal(await page.locator('img').count(), 0);
 });
 
