@@ -18,7 +18,7 @@ from .errors import Document
 from .layouts import _Layout, _layout_of
 
 _TYPES_OF_KINDS = {"str": str, "int": int, "float": float, "bool": bool, "datetime": datetime, "list": list}
-_SKIPPED_AFTER_FAILURE = 20
+_SKIPPED_AFTER_FAILURE = 20  # At most one document in about so many is then read twice.
 _is_written_time = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z", re.ASCII).fullmatch
 
 

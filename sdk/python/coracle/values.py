@@ -131,7 +131,8 @@ def _stringify(value: object, time_format: _TimeFormat = "javascript") -> str:
 # ---- Reading
 
 _INT_DIGITS_MAX = 1000  # int() refuses very long numbers
-_SAMPLE_BYTES = 4096
+_INT_STRIDE = 20  # A very long integer shows even if only one of so many bytes is looked at.
+_SAMPLE_BYTES = 4096  # The beginning of a text stands for all of it.
 _BYTES_PER_FRACTION_MIN = 50  # A search of so many bytes for long numbers takes as long as the check of one fraction.
 _SHAPES = bytes.maketrans(b"123456789.+-E", b"000000000000e")
 _find_long_exponent = re.compile(rb"e000+(?![^,\]}\s])").search  # A UUID or a hash may look alike, but goes on.
@@ -148,6 +149,20 @@ def _parse_int(text: str) -> int | Decimal:
     return int(text) if len(text) <= _INT_DIGITS_MAX else Decimal(text)
 
 
+def _may_have_long_integer(data: bytes | bytearray) -> bool:
+    digits = b"0" * (_INT_DIGITS_MAX // _INT_STRIDE)
+    return len(data) > _INT_DIGITS_MAX and digits in data[::_INT_STRIDE].translate(_SHAPES)
+
+
+def _needs_checked_fractions(data: bytes | bytearray) -> bool:
+    """A few fractions are simply checked one by one. Among many, one search for a long one is quicker."""
+    if data.count(b".", 0, _SAMPLE_BYTES) * _BYTES_PER_FRACTION_MIN <= min(len(data), _SAMPLE_BYTES):
+        return True
+    shape = data.translate(_SHAPES)
+    # A float holds any number of 15 digits whose exponent is small.
+    return b"0" * 16 in shape or _find_long_exponent(shape) is not None
+
+
 def _json_parser(parse_float: Callable[[str], Any] | None) -> Callable[[bytes | bytearray], Any]:
     """Returns a function that parses JSON. Without `parse_float`, a fraction is a float unless that would round it."""
     unchecked = json.JSONDecoder()
@@ -155,15 +170,11 @@ def _json_parser(parse_float: Callable[[str], Any] | None) -> Callable[[bytes | 
     careful = json.JSONDecoder(parse_float=parse_float or _parse_float, parse_int=_parse_int)
 
     def parse(data: bytes | bytearray) -> Any:
-        text, size = data.decode(), len(data)
-        # A very long integer shows even if only every 20th byte is looked at.
-        if size > _INT_DIGITS_MAX and b"0" * (_INT_DIGITS_MAX // 20) in data[::20].translate(_SHAPES):
+        text = data.decode()
+        if _may_have_long_integer(data):
             decoder = careful
-        elif parse_float or data.count(b".", 0, _SAMPLE_BYTES) * _BYTES_PER_FRACTION_MIN <= min(size, _SAMPLE_BYTES):
-            decoder = checks_fractions
-        else:  # Among many fractions, one search is quicker.
-            shape = data.translate(_SHAPES)
-            decoder = checks_fractions if b"0" * 16 in shape or _find_long_exponent(shape) else unchecked
+        else:
+            decoder = checks_fractions if parse_float or _needs_checked_fractions(data) else unchecked
         if text[:1] == "{" and text[-1] == "}":  # This saves the search for spaces, a third of a small document's time.
             value, end = decoder.raw_decode(text)
             if end == len(text):

@@ -65,12 +65,16 @@ bool schema_allows_null(const struct schema *s, struct json_path path, size_t *u
 
 /* ---- Rules that may apply ---- */
 
-/* Validates the value null. */
+/* Returns true if the value null passes the subschema. Beyond the limit on work the result means nothing, so
+ * the caller must look at *units. */
 static bool accepts_null(const struct schema *s, uint32_t subschema, size_t *units) {
   const struct node *node = schema_node(s, subschema);
   *units += SUBSCHEMA_UNITS;
   if (*units > SEARCH_UNITS_MAX) return false;
   if ((node->types & TYPE_NULL) == 0 || !own_keywords_allow_null(s, subschema, units)) return false;
+
+  /* Rules for strings, numbers, arrays and objects ignore null. Only those that apply other subschemas to
+   * the same value can still refuse it. */
   for (uint32_t i = 0; i < node->n_rules; i++) {
     const struct rule *rule = &s->rules.at[node->first_rule + i];
     if (rule->keyword == KEYWORD_REF && !accepts_null(s, rule->target, units)) return false;
@@ -81,6 +85,8 @@ static bool accepts_null(const struct schema *s, uint32_t subschema, size_t *uni
       if (branch != 0 && !accepts_null(s, branch, units)) return false;
     }
     if (!has_list_of_subschemas(rule)) continue;
+
+    /* allOf needs all of its subschemas, anyOf at least one, and oneOf exactly one. */
     const uint32_t end = tape_next(&s->tape, rule->operand);
     size_t items_n = 0, accepting_n = 0;
     for (uint32_t item = rule->operand + 1; item < end; item = tape_next(&s->tape, item), items_n++)
@@ -91,6 +97,7 @@ static bool accepts_null(const struct schema *s, uint32_t subschema, size_t *uni
   return true;
 }
 
+/* A match that runs out of work counts as found, which is the careful answer here. */
 static bool matches_name(const struct schema *s, uint32_t pattern, struct slice name, size_t *units) {
   struct matcher matcher = {0};
   enum match found = MATCH_MORE;
@@ -111,6 +118,8 @@ static bool field_may_refuse(const struct schema *s, uint32_t subschema, struct 
   const struct json_path rest = {path.steps + 1, path.n - 1};
   const uint32_t patterns = schema_keyword(s, subschema, "patternProperties");
   uint32_t inner = subschema_of_step(s, subschema, &path.steps[0]);
+
+  /* Each pattern that matches the name applies, also beside an entry of `properties`. */
   bool has_pattern = false;
   for (uint32_t name = patterns + 1; patterns != 0 && name < tape_next(&s->tape, patterns);
        name = tape_next(&s->tape, name + 1)) {
@@ -118,6 +127,8 @@ static bool field_may_refuse(const struct schema *s, uint32_t subschema, struct 
     if (may_refuse(s, name + 1, rest, is_tested, units)) return true;
     has_pattern = true;
   }
+
+  /* These two apply only to a field that nothing else describes. */
   if (inner == 0 && !has_pattern) inner = schema_keyword(s, subschema, "additionalProperties");
   if (inner == 0 && !has_pattern) inner = schema_keyword(s, subschema, "unevaluatedProperties");
   return inner != 0 && may_refuse(s, inner, rest, is_tested, units);

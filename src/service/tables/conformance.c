@@ -605,8 +605,10 @@ static bool is_suspect(const struct conformance *c, const struct schema_trial *t
  * Otherwise the whole document is checked, which also explains a violation. This work does not pause. */
 static bool has_only_valid_changes(struct known_schemas *s, const struct demands *d, const struct exchange *x,
                                    const struct draft *draft, size_t *budget) {
+  /* These are rough choices, which keep the work within about one slice. */
   enum { DOCUMENT_BYTES_MAX = 64 * 1024, EXCERPT_BYTES_MAX = 1024, UNITS_MAX = 8192, COMPARED_PER_UNIT = 4 };
   if (!draft->is_patched || !draft->has_valid_base || draft->inserted_id.n > 0) return false;
+  /* The base has passed only the declared schema, and not one that is on trial. */
   if (d->trial != NULL || !judges_fields_alone(d->declared)) return false;
   if (draft->text.n > DOCUMENT_BYTES_MAX || draft->base.n > DOCUMENT_BYTES_MAX) return false;
 
@@ -620,6 +622,7 @@ static bool has_only_valid_changes(struct known_schemas *s, const struct demands
   size_t left = UNITS_MAX;
   if (s->spare == NULL) s->spare = schema_validator_new(x->api->secret);
   schema_validator_begin_completing(s->spare, d->declared->schema, slice_of_bytes(&s->excerpt), &completion);
+  /* If the table would rewrite a changed field, such as a time, the whole check must make that document. */
   const bool passes = schema_validator_step(s->spare, &left) == SCHEMA_VALID &&
                       !schema_validator_take_completed(s->spare, &completed);
   bytes_close(&completed.text);

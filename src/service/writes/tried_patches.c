@@ -18,7 +18,7 @@ static size_t count_same_tail(struct slice a, struct slice b, size_t head_bytes)
   return n - BLOCK_BYTES;
 }
 
-/* The results must not be the reason why a request lacks memory. */
+/* The results must not be the reason why a request lacks memory. Both limits are rough choices. */
 static bool has_room(const struct tried_patches *t, const struct exchange *x) {
   enum { BYTES_MAX = 4 * 1024 * 1024, PART_OF_MEMORY = 16 }; /* of the request's limit */
   return tried_patches_memory_bytes(t) < smaller_of(BYTES_MAX, job_bytes_max(x) / PART_OF_MEMORY);
@@ -26,7 +26,7 @@ static bool has_room(const struct tried_patches *t, const struct exchange *x) {
 
 void tried_patches_add(struct tried_patches *t, const struct exchange *x, struct tried_patch tried,
                        const struct store_record *match, struct slice result) {
-  enum { CHANGED_BYTES_MAX = 512 };
+  enum { CHANGED_BYTES_MAX = 512 }; /* a rough choice: a few fields that lie close together */
   assert(t->all.n == 0 || t->all.at[t->all.n - 1].number < tried.number);
   /* While a table is being filled, the indexes and references also decide whether a patch is allowed. */
   if (!has_room(t, x) || !document_is_known_complete(x, match)) return;
