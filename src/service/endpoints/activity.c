@@ -7,6 +7,7 @@
 #include "endpoints/endpoints.h"
 #include "reads/shapes.h"
 #include "references/requirements.h"
+#include "store/stored_schema.h"
 #include "store/unique.h"
 
 const struct parameter activity_parameters[] = {
@@ -119,6 +120,12 @@ static void append_collections(const struct exchange *x, struct bytes *out) {
   field_bool(out, "more_collections", has_more);
 }
 
+/* The index gives a serial table its default order, and the table's next declaration would bring it back. */
+static bool serves_serial_ids(const struct exchange *x, const struct store_index *index) {
+  return slice_is(index->member, "id") &&
+         stored_schema_parse(replica_newest_schema(x->replica, index->collection).body).is_serial;
+}
+
 static void append_indexes(const struct exchange *x, struct bytes *out) {
   const struct store *store = replica_store(x->replica);
   struct store_index index;
@@ -127,10 +134,11 @@ static void append_indexes(const struct exchange *x, struct bytes *out) {
     const struct store_unique unique = store_find_unique(store, index.collection, index.member);
     const uint64_t uses = shape_index_uses(x->api, &index);
     struct error ignored;
-    const bool is_constraint = unique.enforced != UNIQUE_NONE || unique.checking != UNIQUE_NONE ||
-                               !references_allow_index_removal(x, index.collection, index.member, &ignored);
+    const bool is_needed = unique.enforced != UNIQUE_NONE || unique.checking != UNIQUE_NONE ||
+                           serves_serial_ids(x, &index) ||
+                           !references_allow_index_removal(x, index.collection, index.member, &ignored);
     /* No list can use an index that is not built, or has no documents. */
-    const bool is_unused = uses == 0 && !is_constraint && index.is_ready && index.documents > 0 &&
+    const bool is_unused = uses == 0 && !is_needed && index.is_ready && index.documents > 0 &&
                            !activity_index_is_new(x->api->activity, index.collection, index.member, x->view);
     array_begin_object(out);
     field_string(out, "collection", index.collection);

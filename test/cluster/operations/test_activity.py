@@ -75,6 +75,18 @@ def test_the_first_row_names_token_collection_and_cure(trio):
     terminal.end(b"q")
 
 
+def test_the_index_of_serial_ids_is_never_unused(make_cluster):
+    node = make_cluster(1).start().wait_formed()[0]
+    table = json.dumps({"properties": {"id": {"type": "integer", "x-serial": True}}})
+    assert node.request("PUT", "/v1/collections/boats/schema/current?table=true", table).status == 201
+    assert node.request("PUT", ORDERS + "/indexes/id").status == 201
+    for collection in ("boats", "orders"):
+        assert node.request("POST", f"/v1/collections/{collection}", "{}").status == 201
+
+    # The table's index is the older one, so it is no longer new either.
+    assert wait_until("an index is unused", lambda: re.findall(r"(?m)^id +(\w+) ", top(node))) == ["orders"]
+
+
 def test_a_node_without_an_answer_is_named_and_a_field_name_stays_text(fake_node, tmp_path):
     new, old = fake_node("a"), fake_node("b")
     for node in (new, old):
