@@ -121,7 +121,7 @@ def _encode_edge(edge: object, steps: _Steps, time_format: _TimeFormat) -> objec
     """A time keeps its microseconds if its field does."""
     if not isinstance(edge, date):
         return edge
-    if not (isinstance(edge, datetime) and edge.utcoffset() is not None and (paths := _target_paths())):
+    if not (isinstance(edge, datetime) and edge.utcoffset() is not None and (paths := _target_paths(edge))):
         return _encode_other(time_format, edge)
     names = [step for step in steps if step != "*" and not step.isdigit()]
     return _utc_text(edge, is_exact=any(names == [step for step in path if step != "*"] for path in paths))

@@ -4,7 +4,9 @@ Each call names its collection as the target. Only a time with digits beyond mil
 collection's schema. The blocking client reads it at once. The encoder of the other client cannot wait, so:
 
 - A call is abandoned before its first write, and begins again once the schema is known.
-- A transaction's write is cut, and its collection is noted. If that was wrong, the transaction does not commit."""
+- A transaction's write is cut, and its collection is noted. If that was wrong, the transaction does not commit.
+
+If a proxy hides the schema of what may be a table, the client refuses such a time."""
 
 from __future__ import annotations
 
@@ -12,6 +14,7 @@ import functools
 import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextvars import ContextVar
+from datetime import datetime
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 from urllib.parse import unquote
 
@@ -22,6 +25,7 @@ if TYPE_CHECKING:
 
 _Method = TypeVar("_Method", bound=Callable[..., Any])
 _TimePath = tuple[str, ...]  # An element and a key of a map are both "*".
+_HIDDEN_PATHS: set[_TimePath] = set()  # This very object stands for the paths of a hidden schema.
 
 
 # ---- Schemas
@@ -78,6 +82,14 @@ def _require_same_digits(collection: str, stored: object, wanted: object) -> Non
             )
 
 
+def _hidden_schema_error(collection: object) -> ValueError:
+    return ValueError(
+        f'A proxy hides the schema of "{collection}", so the client cannot tell whether to keep a time\'s '
+        f"microseconds. Let the proxy pass GET /v1/collections/{collection}/schema/current, or cut the time yourself: "
+        "time.replace(microsecond=time.microsecond // 1000 * 1000)."
+    )
+
+
 # ---- The target of a call
 
 class _UnknownDigits(BaseException):
@@ -121,7 +133,7 @@ class _TimeTarget:
             raise _UnknownDigits(name)
         if not paths:
             self.doubts.add(name)
-        return paths
+        return paths or set()  # A schema may no longer be hidden.
 
     async def load(self) -> None:
         """Learns the answer beforehand, for a call that cannot begin again."""
@@ -136,9 +148,13 @@ def _name_of_target(collection: Any) -> object:
     return collection.value if hasattr(collection, "value") else getattr(collection, "name", collection)
 
 
-def _target_paths() -> set[_TimePath]:
-    target = _time_target.get()
-    return target.paths() if target else set()
+def _target_paths(time: datetime) -> set[_TimePath]:
+    """Raises if the time might lose digits that its table keeps."""
+    if not (target := _time_target.get()):
+        return set()
+    if target.paths() is _HIDDEN_PATHS and time.microsecond % 1000:
+        raise _hidden_schema_error(_name_of_target(target.collection))
+    return target.paths()
 
 
 def _for_related(collection: object, encode: Callable[[], _R]) -> _R:
@@ -163,7 +179,13 @@ class _CutTimes(ValueError):
 
 
 async def _require_right_cuts(db: _Cluster, doubts: set[str]) -> None:
-    wrong = [name for name in sorted(doubts) if await db._schema_kinds.load_microseconds(db, name)]
+    wrong = []
+    for name in sorted(doubts):
+        paths = await db._schema_kinds.load_microseconds(db, name)
+        if paths is _HIDDEN_PATHS:
+            raise _hidden_schema_error(name)
+        if paths:
+            wrong.append(name)
     if wrong:
         raise _CutTimes(
             f'The client has only now learnt that "{wrong[0]}" keeps microseconds, so nothing was committed. Repeat '

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
 from .errors import CoracleError, Unavailable
-from .microseconds import _microsecond_paths, _TimePath
+from .microseconds import _HIDDEN_PATHS, _microsecond_paths, _TimePath
 
 if TYPE_CHECKING:
     from .cluster import _Cluster
@@ -22,6 +22,8 @@ _NEEDED_NAMES_MAX = 1000  # Further names cause no request of their own.
 _SHARED_REQUEST_SECONDS = 1  # A transaction waits so long for another's request, and then sends its own.
 _SHARED_REQUEST_POLL_SECONDS = 0.005
 _HIDDEN_PATH_TRIES = 3
+# After these refusals, no schema matters: there is none, or the node will refuse the call too.
+_NOTHING_TO_READ = ("schema_not_found", "token_needed", "not_allowed", "host_not_allowed")
 
 
 class _NoNodeAnswered(Exception):
@@ -29,18 +31,18 @@ class _NoNodeAnswered(Exception):
 
 
 async def _read_unless_refused(db: _Cluster, *request: Any, may_be_hidden: bool = False) -> object:
-    """Returns None after a refusal, or if the response is no JSON."""
+    """Returns {} if there is nothing to read, and None after another refusal or a proxy's own response."""
     try:
-        return (await db._request(*request, lane="read", may_be_hidden=may_be_hidden)).body
+        reply = await db._request(*request, lane="read", may_be_hidden=may_be_hidden)
     except Unavailable:
         raise
-    except (CoracleError, json.JSONDecodeError, UnicodeDecodeError):
-        return None
+    except (CoracleError, json.JSONDecodeError, UnicodeDecodeError) as error:
+        return {} if getattr(error, "code", None) in _NOTHING_TO_READ else None
+    return reply.body if "Coracle-Revision" in reply.headers else None
 
 
 async def _read_unless_hidden(db: _Cluster, collection: str, *request: Any) -> Any:
-    """`request` is a method, a path and perhaps a body. Returns the response's JSON, which may still be a proxy's own.
-    Returns None if a proxy hides the path, or if the node refuses the read."""
+    """`request` is a method, a path and perhaps a body. Returns None if a proxy hides the path."""
     for _ in range(_HIDDEN_PATH_TRIES):
         try:
             return await _read_unless_refused(db, *request, may_be_hidden=True)
@@ -54,9 +56,7 @@ async def _read_unless_hidden(db: _Cluster, collection: str, *request: Any) -> A
 async def _list_schemas(db: _Cluster, collection: str) -> list[dict[str, Any]] | None:
     """Returns None if a proxy hides the list, or if the node refuses it."""
     rows = await _read_unless_hidden(db, collection, "GET", "/v1/schemas")
-    if isinstance(rows, list) and all(isinstance(row, dict) and "collection" in row for row in rows):
-        return rows
-    return None
+    return rows if isinstance(rows, list) else None
 
 
 class _SchemaKinds:
@@ -107,7 +107,10 @@ class _SchemaKinds:
         paths, is_current = self.microseconds_of(collection)
         if is_current:
             return paths
-        if paths := _microsecond_paths(await self.load_table_schema(db, collection)):
+        schema = await self.load_table_schema(db, collection)
+        if schema is None and await self.ask_if_table(db, collection):
+            paths = _HIDDEN_PATHS
+        elif paths := _microsecond_paths(schema):
             # Outside a table with formats, the keyword is a note.
             rows = [row for row in await _list_schemas(db, collection) or [] if row["collection"] == collection]
             if any(not row.get("table") or row.get("formats") is False for row in rows):
@@ -123,13 +126,13 @@ class _SchemaKinds:
     def may_be_hidden_table(self, collection: str) -> bool:
         return self._is_list_hidden and collection not in self._asked and self.of(collection) is None
 
-    async def ask_if_table(self, db: _Cluster, collection: str) -> None:
-        """Learns it from a read, unless a proxy hides that too."""
+    async def ask_if_table(self, db: _Cluster, collection: str) -> bool:
+        """Learns it from a read, unless a proxy hides that too. Returns whether it may be a table."""
         read = {"path": f"{quote(collection, '')}/0", "fields": "id"}
         reply = await _read_unless_hidden(db, collection, "POST", "/v1/reads", {"reads": [read]})
-        if isinstance(reply, dict) and reply.get("tables") == [collection]:
-            self.note_tables([collection])
+        self.note_tables(reply.get("tables", ()) if reply else ())
         self._asked.add(collection)
+        return reply is None or collection in reply.get("tables", ())
 
     def expire(self) -> None:
         """Makes the next transaction ask again."""

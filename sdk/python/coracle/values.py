@@ -91,7 +91,7 @@ def _encode_other(time_format: _TimeFormat, value: Any) -> object:
         # Times are compared as text, so each moment must have one spelling.
         if time_format == "isoformat":
             return value.astimezone(timezone.utc).isoformat()
-        return _utc_text(value, value.microsecond % 1000 != 0 and bool(_target_paths()))
+        return _utc_text(value, value.microsecond % 1000 != 0 and bool(_target_paths(value)))
     if isinstance(value, date):
         return value.isoformat()
     if isinstance(value, Mapping):
