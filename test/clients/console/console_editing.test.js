@@ -182,6 +182,7 @@ test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {
   await existing.selectOption('Replace the document');
   assert.match(await line(), /fleet\?existing=replace'$/);
   await press(page.getByRole('dialog'), 'Import');
+  await press(page, 'Add with new ids');
   await page.getByText('2 documents read: 1 new, 1 replaced.').waitFor();
   await choose('fleet.csv', 'id,name\nb0,Puffin\n');
   await page.getByRole('dialog').getByRole('cell', { name: 'Puffin' }).waitFor();

@@ -162,6 +162,7 @@ test('imports into a serial table', OPTIONS, async (t) => {
   await t.test('a reference with distinct values is not taken for the id', async () => {
     await choose('staff.csv', ['boss_id', '7', '3']);
     await press(page, 'Import');
+    await press(page, 'Add with new ids');
     await see(page, 'Done. 2 documents read: 2 new.');
     assert.deepEqual(await send('GET', 'staff?id:gt=4103'), [{ id: 4104, boss_id: 7 }, { id: 4105, boss_id: 3 }]);
   });
@@ -172,6 +173,7 @@ test('imports into a serial table', OPTIONS, async (t) => {
     await type(page, 'Time zone', 'UTC');
     await page.keyboard.press('Tab');
     await press(page, 'Import');
+    await press(page, 'Add with new ids');
     await see(page, 'Done. 1 document read: 1 new.');
     assert.deepEqual(await send('GET', 'staff/4106'), { id: 4106, name: 'Ada', paid: true, hired: '2027-03-01T12:00:00.000Z' });
   });

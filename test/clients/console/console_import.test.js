@@ -169,6 +169,35 @@ test('what is pasted or dropped, and new ids', { timeout: LIMIT_MS }, async (t) 
   assert.deepEqual(await get('pasted/x'), { id: 'x', n: 1 });
 });
 
+for (const [format, text] of Object.entries({ csv: 'item,n\noar,1\nsail,2', ndjson: '{"item":"oar"}\n{"item":"sail"}' })) {
+  test(`${format} without ids is added to other documents only after a question`, { timeout: LIMIT_MS }, async (t) => {
+    const name = `again-${format}`;
+    const page = await open(t, `${cluster.leader.url}/#/c/${name}`);
+    const dialog = page.getByRole('dialog');
+    const begin = async () => {
+      await pick(page, 'Import');
+      await choose(page, `items.${format}`, text);
+      await press(dialog, 'Import');
+    };
+    await begin();
+    await see(dialog, 'Done. 2 documents read: 2 new.');
+    await press(dialog, 'Close');
+
+    await begin();
+    await see(dialog, /would add 2 documents without an id|^Done/);
+    assert.equal((await get(name)).length, 2);
+    await press(dialog, 'Cancel');
+    await see(dialog, 'Stopped. Nothing was stored.');
+    await press(dialog, 'Dry run');
+    await see(dialog, 'Dry run, so nothing was stored. 2 documents read: 2 new.');
+
+    await press(dialog, 'Import');
+    await press(dialog, 'Add with new ids');
+    await see(dialog, 'Done. 2 documents read: 2 new.');
+    assert.equal((await get(name)).length, 4);
+  });
+}
+
 /** What a browser gets of a response: nothing, or one that ends before its summary. */
 const LOSSES = { node: undefined, leader: { body: '{"status":503,"code":"change_interrupted"}\n' } };
 for (const [lost, response] of Object.entries(LOSSES)) {
@@ -180,6 +209,7 @@ for (const [lost, response] of Object.entries(LOSSES)) {
     await page.getByRole('dialog').getByRole('cell', { name: 'b' }).waitFor();
     await loseImport(page, response);
     await press(page.getByRole('dialog'), 'Import');
+    await press(page, 'Add with new ids');
     await see(page, 'Done. 3 documents read: 2 new, 1 rejected.');
     await see(page, 'Document 1: The node has rejected it, but the reason was lost');
     assert.equal((await get(`lost-${lost}`)).length, 3);

@@ -325,6 +325,7 @@ test('an import rejects a field that has become another one', OPTIONS, async (t)
   await see(dialog(page), '4711');
   await swapFields('imported');
   await press(dialog(page), 'Import');
+  await press(page, 'Add with new ids');
   await see(dialog(page), '0 new, 1 rejected');
   await see(dialog(page), /"keep".* renamed or removed/);
   assert.equal(await count('imported?id:exists=true'), 4);

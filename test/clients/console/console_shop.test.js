@@ -43,8 +43,9 @@ async function paste(page, text, cell) {
   await dialog(page).getByRole('cell', { name: cell, exact: true }).first().waitFor();
 }
 
-async function runImport(page, outcome) {
+async function runImport(page, outcome, { asks = false } = {}) {
   await press(dialog(page), 'Import');
+  if (asks) await press(dialog(page), 'Add with new ids');
   await see(dialog(page), outcome);
 }
 
@@ -77,21 +78,21 @@ test('a second import sends only the rows that the first has not stored', OPTION
   assert.deepEqual(await valuesOf('twice?sort=item', 'item'), ['lamp', 'oar', 'oar', 'oar', 'sail']);
   await paste(page, 'customerId,item\n3,sail\n9,mast', 'mast');
   await page.getByLabel('Skip the 5 documents').uncheck();
-  await runImport(page, '2 documents read: 1 new, 1 rejected.');
+  await runImport(page, '2 documents read: 1 new, 1 rejected.', { asks: true });
 
   // Nothing is skipped that an undo has taken away.
   await press(dialog(page), 'Close');
   await undo(page);
   await again('customerId,item\n3,sail\n2,mast', 'mast');
-  await runImport(page, '2 documents read: 2 new.');
+  await runImport(page, '2 documents read: 2 new.', { asks: true });
 
   // The same holds while the dialog stays open.
   await press(dialog(page), 'Close');
   await again('customerId,item\n1,keel\n9,flag', 'flag');
-  await runImport(page, '2 documents read: 1 new, 1 rejected.');
+  await runImport(page, '2 documents read: 1 new, 1 rejected.', { asks: true });
   await undo(page);
   await paste(page, 'customerId,item\n1,keel\n2,pennant', 'pennant');
-  await runImport(page, '2 documents read: 2 new.');
+  await runImport(page, '2 documents read: 2 new.', { asks: true });
 });
 
 test('each run of an import has its own count and undo', OPTIONS, async (t) => {

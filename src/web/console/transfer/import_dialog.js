@@ -8,6 +8,7 @@ import { button, fill, make, say } from '../shared/dom.js';
 import { Reading } from './import_reading.js';
 import { ImportedRows } from './imported_rows.js';
 import { Importer } from './importer.js';
+import { askList } from '../shared/list.js';
 import { here } from '../shared/nodes.js';
 import { tell } from '../shared/notices.js';
 import { leaderLink, messageOf, pathOf } from '../shared/request.js';
@@ -210,6 +211,27 @@ export class ImportDialog {
     return new Importer(this.collection, /** @type {Source} */ (source), this.query, declared, imported);
   }
 
+  /** Asks before rows without an id or a key join other documents, unless it has recognised the file's stored rows.
+   * @param {Importer} importer @param {AbortSignal} signal aborts if the user cancels */
+  async confirmNewRows({ newRows, counts }, signal) {
+    if (newRows.length === 0 || counts.skipped > 0) return;
+    /** @type {Pairs} */
+    const query = [['limit', '1'], ['fields', 'id'], ['count', 'false']];
+    const { text } = await askList(this.collection, query, { signal, isQuiet: true });
+    if (JSON.parse(text).length === 0) return;
+
+    const question =
+      `The collection already has documents, and this would add ${documents(Object.keys(newRows).length)} without an ` +
+      'id. If you have imported this file before, its rows will be there twice. ';
+    signal.throwIfAborted();
+    await new Promise((resolve, reject) => {
+      signal.addEventListener('abort', reject);
+      fill(this.state, question, button('Add with new ids', resolve));
+    });
+    fill(this.state);
+    this.cancel.focus();
+  }
+
   /** Reads the file, unless that is done, and sends it. Shows the outcome, and returns whether the summary has come.
    * @param {Importer} importer @param {'store' | 'foretell'} action @param {string} done begins the counts */
   async send(importer, action, done) {
@@ -224,6 +246,7 @@ export class ImportDialog {
     this.showButtons();
     try {
       if (!importer.isInterrupted) await importer.read(signal, showing('Read'));
+      if (!importer.isInterrupted && action === 'store') await this.confirmNewRows(importer, signal);
       await importer[action](signal, showing('Sending'));
       this.report(importer, done);
       return true;
