@@ -336,9 +336,14 @@ class _StoredDocument:
 
         if not (self._rules.masked and self._layout.alters_values):
             return
+        held = _held_values(self._rules, given, document)
+        has_instance = type(given) is self._model or any(holder is not None for _, holder in held.values())
+        if self._stored and has_instance:
+            _refuse_masked_assignments(self._rules)
+
         before = self._before  # update() knows its own objects, even if they cannot be noted as read.
         own = {id(each) for each in (before.instance, *before.elements.values())}
-        for path, (value, holder) in _held_values(self._rules, given, document).items():
+        for path, (value, holder) in held.items():
             stored = _value_at(self._stored, path)
             # A dict masks nothing, and without_serializers() takes care of a value that its dump changes.
             if holder is None or value == stored or value != _value_at(document, path) or (gives and not gives(path)):
@@ -461,8 +466,6 @@ class _StoredDocument:
     def _with_unshown_values(self, old: Document, document: Document, given: Document, instance: object) -> Document:
         """Gives the document the stored values that no instance shows: unknown fields, and those behind masks."""
         has_masks = self._rules.masked and self._layout.alters_values
-        if has_masks and old and type(instance) is self._model:
-            _refuse_masked_assignments(self._rules)
 
         # The unknown fields of the document itself have stayed, since only nested objects can move.
         if old and (has_masks or any(len(path) > 1 for path in self._before.unknown)):

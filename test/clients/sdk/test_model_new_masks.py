@@ -150,14 +150,27 @@ def test_a_serializer_that_encrypts_keeps_its_result(of, plain):
 def test_an_assignment_is_not_masked_in_silence(of, plain):
     class Payer(pydantic.BaseModel, validate_assignment=True):
         card: str
+        id: Optional[str] = None
         hide = pydantic.validator("card", allow_reuse=True)(lambda cls, text: MASKS["stars"](text))
 
     payers, stored = of(Payer, masked="card"), plain.put("a", {"card": "41112222"})
     with pytest.raises(ValueError, match="validate_assignment.* Use patch"):
         payers.update("a", lambda old: setattr(old, "card", "55552222") or old)
+    read = payers.get("a")
+    read.card = "55552222"
+    for write in (
+        lambda: payers.put("a", read),
+        lambda: payers.add_all([read], existing="replace"),
+        lambda: payers.add_all([read], existing="merge"),
+    ):
+        with pytest.raises(ValueError, match="validate_assignment.* Use patch"):
+            write()
     assert plain.get("a") == stored
+
     payers.patch("a", {"card": "55552222"})
     assert plain.get("a")["card"] == "55552222"
+    payers.put("a", {"card": "66662222"})
+    assert plain.get("a")["card"] == "66662222"
 
 
 @dataclass
