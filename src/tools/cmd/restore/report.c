@@ -188,8 +188,9 @@ static void append_access(struct slice answer, const struct restore_options *opt
     bytes_append_string(out, "\n");
   }
   if (json_type(field_of(answer, "needs_token")) == JSON_TRUE)
-    bytes_append_string(out, "The cluster is closed, and has no token. To make one, run on a node's host:\n"
-                             "  coracle token add NAME --may write\n");
+    bytes_append_string(out,
+                        "The cluster limits access, and has no token. To make one, run on a node's host:\n"
+                        "  coracle token add NAME --may write\n");
 }
 
 static void add_counts(struct table *table, struct slice name, struct slice counts) {
