@@ -122,20 +122,20 @@ func (c *Cluster) AddOrder() (Order, error) {
 			Document struct{ Next int }
 		}
 	}
-	reads := Object{"exclusive": []string{"counters/orders"}, "reads": []Object{{"path": "counters/orders"}}}
+	reads := Object{"exclusive": []string{"counters/go_orders"}, "reads": []Object{{"path": "counters/go_orders"}}}
 	if err := c.Post("/v1/reads?lock=new", "", reads, &read); err != nil {
 		return Order{}, err
 	}
 
 	// The lock only saves work, so the commit still needs its condition.
 	counter, order := read.Results[0], Order{Number: read.Results[0].Document.Next}
-	count := Object{"method": "put", "path": "counters/orders", "body": Object{"next": order.Number + 1}}
+	count := Object{"method": "put", "path": "counters/go_orders", "body": Object{"next": order.Number + 1}}
 	if counter.Etag == "" {
 		count["if_none_match"] = "*"
 	} else {
 		count["if_match"] = counter.Etag
 	}
-	operations := []Object{{"method": "post", "path": "orders", "body": order}, count}
+	operations := []Object{{"method": "post", "path": "go_orders", "body": order}, count}
 	var written struct{ Results []struct{ Body Order } }
 	err := c.Post("/v1/transactions", fmt.Sprint("unlock=", read.Lock), Object{"operations": operations}, &written)
 	if err != nil || len(written.Results) == 0 {

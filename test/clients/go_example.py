@@ -18,7 +18,7 @@ from client import LOOPBACK  # noqa: E402
 from cluster import Maker  # noqa: E402
 from process import die_with_parent  # noqa: E402
 
-ORDERS = "/v1/collections/orders"
+ORDERS = "/v1/collections/go_orders"
 LOST, KILLS_AT = {3, 60}, 30  # numbers of orders
 
 
