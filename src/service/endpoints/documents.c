@@ -278,9 +278,9 @@ enum api_action document_patch(struct exchange *x) {
 /* Returns true if the body of a DELETE seems to hold a condition, or to select part of the document. Other
  * bodies are allowed, because many clients send the document itself or a comment there. */
 static bool delete_body_has_conditions(struct exchange *x, struct slice body) {
-  static const char *const names[] = {"\"if_match\"", "\"ifMatch\"", "\"If-Match\"", "\"etag\"",
-                                      "\"_rev\"",     "\"rev\"",     "\"revision\"", "\"fields\"",
-                                      "\"field\"",    "\"op\"",      "\"$unset\"",   "\"$pull\""};
+  static const char *const names[] = {"\"if_match\"", "\"ifMatch\"",  "\"If-Match\"", "\"etag\"",  "\"_rev\"",
+                                      "\"rev\"",      "\"revision\"", "\"fields\"",   "\"field\"", "\"op\"",
+                                      "\"$unset\"",   "\"$pull\"",    "\"filter\""};
   struct json_error syntax;
   struct slice name, value;
   if (body.n > BODY_SMALL_BYTES) return false;
@@ -300,7 +300,8 @@ bool document_delete_validate(struct exchange *x) {
          reject_request(
              x, PROBLEM_MALFORMED_REQUEST,
              "DELETE does not accept a body, so nothing was deleted. To delete the whole document, leave the "
-             "body out. For a conditional delete, send If-Match. To remove single fields, use PATCH.");
+             "body out. For a conditional delete, send If-Match, or put a filter into the URL. To remove "
+             "single fields, use PATCH.");
 }
 
 enum api_action document_delete(struct exchange *x) {
@@ -392,7 +393,7 @@ bool collection_drop_validate(struct exchange *x) {
         x, PROBLEM_INVALID_ID,
         "DELETE does not accept a body, so nothing was deleted. To drop the whole collection, send "
         "?drop=true without a body. To delete only some documents, put a filter into the URL, as in "
-        "?id:in=1,2&limit=all.");
+        "?id:in=1,2&limit=all. For a filter in the body, add filter=body.");
 
   /* Helpers that join paths leave an empty id out, so the path alone must not drop. It does until the upgrade
    * is finished, since the last release knows no other form. */

@@ -26,6 +26,8 @@ static const struct {
     {"GET", A, JSON, "{\"n\":2}", 200, "\"n\":1"},
     {"GET", "/livez", NULL, "ping", 200, ""},
     {"DELETE", A, JSON, "{\"if_match\":\"3\"}", 400, "If-Match"},
+    {"DELETE", A, JSON, "{\"filter\":{\"n\":2}}", 400, "a filter into the URL"},
+    {"DELETE", ITEMS "?n:eq=1&limit=all", JSON, "{\"filter\":{\"n\":2}}", 400, "filter=body"},
     {"DELETE", A, JSON, "{\"why\":1,\"fields\":[\"n\"]}", 400, "PATCH"},
     {"DELETE", A, JSON, "[\"n\"]", 400, "PATCH"},
     {"DELETE", A, JSON, "{\"id\":\"a\",\"fields\":[\"n\"]}", 204, ""},
