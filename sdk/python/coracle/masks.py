@@ -219,10 +219,9 @@ def _values_with_same_mask(value: object) -> list[object]:
 def _new_mask_error(rules: _FieldRules, path: _Path) -> ValueError:
     return ValueError(
         f'The new "{".".join(_rule_path(rules.model, path))}" is a mask of {rules.model.__name__}, so nothing was '
-        "written. A constructor and a read both mask the value. Give the real one in a dict, or assign it to the "
-        "instance. To keep the stored one, use patch(), or change the instance that you have read, and no copy of it. "
-        "To copy or move a document, use the collection without its model. To store only the mask, name the field in "
-        "derived."
+        "written. A constructor and a read both mask the value. Give the real one in a dict. To keep the stored one, "
+        "use patch(), or change the instance that you have read, and no copy of it. To copy or move a document, use "
+        "the collection without its model. To store only the mask, name the field in derived."
     )
 
 
