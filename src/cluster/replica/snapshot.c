@@ -223,7 +223,10 @@ static bool follower_awaits_image(const struct replica *r) {
   coracle_raft_status(r->raft, 0, &status);
   for (size_t i = 0; status.role == CORACLE_RAFT_LEADER && i < status.peers_n; i++) {
     const struct coracle_raft_peer_status *peer = &status.peers[i];
-    if (peer->id != r->id && peer->link && peer->match + 1 < status.first_index) return true;
+    /* The log still lists an entry that cannot be loaded, but only an image can take its place. */
+    const bool needs_image =
+        peer->match + 1 < status.first_index || peer->match < r->evicted.unreadable_index;
+    if (peer->id != r->id && peer->link && needs_image) return true;
   }
   return false;
 }

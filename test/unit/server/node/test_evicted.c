@@ -37,10 +37,15 @@ static void write_documents(struct world *w) {
   assert_in_range(status_of(w, leader).log_bytes - evicted_bytes, 1, RESIDENT_BYTES);
 }
 
-TEST(a_follower_catches_up_from_the_disk) {
-  struct world *w = three();
+static int kill_follower(struct world *w) {
   const int away = (world_leader(w) + 1) % 3;
   world_kill(w, away);
+  return away;
+}
+
+TEST(a_follower_catches_up_from_the_disk) {
+  struct world *w = three();
+  const int away = kill_follower(w);
   write_documents(w);
   world_start(w, away);
   WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
@@ -49,22 +54,25 @@ TEST(a_follower_catches_up_from_the_disk) {
   world_free(w);
 }
 
-static void catch_up_over_damage(bool lacks_room) {
-  struct world *w = three();
-  const int leader = world_leader(w), away = (leader + 1) % 3;
-  struct world_directory *directory = &w->processes[leader].disk.directory;
+static void damage_entry(struct world *w, int node) {
+  struct world_directory *directory = &w->processes[node].disk.directory;
   struct bytes segment = {0};
-  world_kill(w, away);
-  write_documents(w);
   assert_true(fake_files_content(directory->files, "log/0000000000000001", &segment));
   const uint8_t *document = memmem(segment.data, segment.n, "\"d30\"", 5);
   assert_non_null(document);
   fake_files_flip(directory->files, "log/0000000000000001", (uint64_t)(document - segment.data), 1);
   directory->harmed = true;
+  bytes_close(&segment);
+}
+
+static void catch_up_over_damage(struct world *w, int away, bool lacks_room) {
+  const int leader = world_leader(w);
+  damage_entry(w, leader);
   if (lacks_room) world_limit_disk(w, leader, 0);
   world_start(w, away);
   if (lacks_room) {
     WORLD_UNTIL(w, world_has_logged(w, leader, "not enough disk space for a snapshot"), FORM_MS);
+    world_run(w, 2 * HEARTBEAT_MS);
     assert_false(world_has_logged(w, leader, "storage is full"));
     world_limit_disk(w, leader, UINT64_MAX);
   }
@@ -72,16 +80,55 @@ static void catch_up_over_damage(bool lacks_room) {
   assert_int_equal(world_leader(w), leader);
   assert_true(world_has_logged(w, away, "installed the leader's snapshot"));
   assert_answer(w, away, "GET", "/v1/collections/c/d30?consistency=stale", NULL, 200, "fifty");
-  bytes_close(&segment);
   world_free(w);
 }
 
 TEST(a_follower_gets_a_snapshot_for_entries_that_are_damaged) {
-  catch_up_over_damage(false);
+  struct world *w = three();
+  const int away = kill_follower(w);
+  write_documents(w);
+  catch_up_over_damage(w, away, false);
 }
 
 TEST(that_snapshot_is_tried_again_if_it_had_no_room) {
-  catch_up_over_damage(true);
+  struct world *w = three();
+  const int away = kill_follower(w);
+  write_documents(w);
+  catch_up_over_damage(w, away, true);
+}
+
+static uint64_t snapshot_index(struct world *w, int node) {
+  return coracle_raft_snapshot(replica_raft(node_replica(world_node(w, node))))->index;
+}
+
+/* The damaged entry trails the last snapshot, whose image a shortage of memory has dropped. So the log seems
+ * to have all that the follower needs. */
+TEST(it_is_also_tried_again_if_an_older_snapshot_covers_the_damage) {
+  enum { COMPACT_BYTES = 64 * 1024, LARGE_BYTES = 60 * 1024 };
+  struct world *w = world_new_formed(&(struct world_options){.seed = 1,
+                                                             .nodes = 3,
+                                                             .durable = true,
+                                                             .resident_bytes = RESIDENT_BYTES,
+                                                             .compact_bytes = COMPACT_BYTES,
+                                                             .segment_bytes = 4 * COMPACT_BYTES});
+  const int leader = world_leader(w);
+  struct bytes large = {0};
+  bytes_printf(&large, "{\"text\":\"%0*d\"}", LARGE_BYTES, 0);
+  assert_answer(w, leader, "PUT", "/v1/collections/c/large", bytes_text(&large), 201, NULL);
+  assert_answer(w, leader, "DELETE", "/v1/collections/c/large", NULL, 204, NULL);
+  bytes_close(&large);
+
+  const int away = kill_follower(w);
+  const uint64_t needed_index = status_of(w, leader).last_index;
+  write_documents(w);
+  assert_true(snapshot_index(w, leader) > needed_index + DOCUMENTS / 2 + 1);
+  assert_true(status_of(w, leader).first_index <= needed_index);
+
+  assert_answer(w, leader, "DELETE", "/v1/collections/c/d60", NULL, 204, NULL);
+  world_limit_memory(w, leader, 4);
+  world_run(w, 2 * HEARTBEAT_MS);
+  world_limit_memory(w, leader, 32);
+  catch_up_over_damage(w, away, true);
 }
 
 /* Makes a long poll from the position of now. */
