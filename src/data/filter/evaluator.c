@@ -372,6 +372,12 @@ struct element_evaluator {
 static void begin_filter(struct evaluator *, const struct filter *);
 static enum evaluation evaluate_filter(struct evaluator *, size_t *budget);
 
+/* A period stays, since the other documents may show it to be harmless. This one may then match without the
+ * help of any other ambiguity. */
+static void note_ambiguity(struct evaluator *e, struct found_ambiguity found) {
+  if (e->ambiguity.condition == NULL || e->ambiguity.kind != AMBIGUITY_PERIOD) e->ambiguity = found;
+}
+
 static void begin_element(struct evaluator *e, const struct condition *any, struct slice element) {
   e->document = element;
   e->ambiguity.condition = NULL;
@@ -403,7 +409,7 @@ static enum evaluation evaluate_elements(struct evaluator *e, const struct condi
     evaluation = json_finder_step(&any->evaluator.finder, budget) ? evaluate_filter(&any->evaluator, budget)
                                                                   : EVALUATION_MORE;
     any->has_element = evaluation == EVALUATION_MORE;
-    if (any->evaluator.ambiguity.condition != NULL) e->ambiguity = any->evaluator.ambiguity;
+    if (any->evaluator.ambiguity.condition != NULL) note_ambiguity(e, any->evaluator.ambiguity);
   }
   e->is_within = evaluation == EVALUATION_MORE;
   return evaluation;
@@ -412,7 +418,7 @@ static enum evaluation evaluate_elements(struct evaluator *e, const struct condi
 /* An ambiguous value first lets its document match, and counts against it in the strict evaluation. */
 static enum evaluation evaluate_ambiguity(struct evaluator *e, struct found_ambiguity found, size_t *budget) {
   budget_spend(budget, CONDITION_UNITS);
-  e->ambiguity = found;
+  note_ambiguity(e, found);
   return evaluation_of(e->is_strict == found.condition->excludes);
 }
 

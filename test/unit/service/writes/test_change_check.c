@@ -169,6 +169,13 @@ TEST(a_day_includes_its_times_unless_a_document_has_just_that_day) {
       {"{'id':'c','at':'2026-01'}", "{'$not':{'at':{'gt':'2026-01'}}}", "has the bound itself"},
       /* The harmless period hides no other ambiguity of the same document. */
       {"{'id':'c','at':'2026-01-30','n':1}", "{'at':{'lte':'2026-01-31'},'n':{'ne':2}}", "n is missing"},
+      /* Nor does it make another one count, if the document matches without that one. */
+      {"{'id':'c','at':'2026-01-30','n':1}",
+       "{'id':{'ne':'b'},'$or':[{'at':{'lte':'2026-01-31'}},{'n':{'ne':2}}]}", "\"changed\":2"},
+      {"{'id':'c','at':'2026-01-30','n':1}",
+       "{'id':{'ne':'b'},'$or':[{'n':{'ne':2}},{'at':{'lte':'2026-01-31'}}]}", "\"changed\":2"},
+      {"{'id':'c','at':'2026-01-31','n':1}",
+       "{'id':{'ne':'b'},'$or':[{'at':{'lte':'2026-01-31'}},{'n':{'ne':2}}]}", "has the bound itself"},
   };
   static const char *const limits[] = {"limit=all", "limit=9", "limit=all&sort=at"};
   for (size_t i = 0; i < COUNT(rows) * COUNT(limits); i++) {
