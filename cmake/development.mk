@@ -151,9 +151,8 @@ test-rest: everything | setup-all
 # The sanitizers find what a release build hides. These two parts take little time; `make asan` and `make tsan` run all.
 # The search for locals that outlive their function takes a third of the time. Here it covers the modules that run jobs.
 WITH_JOBS = '^test_(api|connections|declarations|endpoints|filter|query|reads|references|tables|transfer|writes)_'
-ASAN_TARGET = unit_tests
 build-asan: $(BUILD)/asan/CTestTestfile.cmake | setup-all
-	cmake --build $(BUILD)/asan --target $(ASAN_TARGET)
+	cmake --build $(BUILD)/asan --target unit_tests
 
 test-asan: build-asan
 	$(CTEST) --test-dir $(BUILD)/asan -L unit $(ARGS) -R $(WITH_JOBS) $(WITHOUT); status=$$?; \

@@ -9,11 +9,10 @@ set(environment CORACLE_BIN=$<TARGET_FILE:coracle> CORACLE_PYTHON=${CORACLE_PYTH
 
 # A suite is long, unless it is marked otherwise or is one of these main ones, which continuous integration runs.
 set(main_suites
-  py_sdk_python_options py_sdk_random_model_writes py_sdk_random_model_moves py_sdk_model_chosen_fields py_sdk_filters
-  py_sdk_cases py_sdk_values py_sdk_schemas py_sdk_transactions py_sdk_models py_sdk_model_tables py_sdk_model_joins
-  py_sdk_model_upsert py_sdk_reports answers openapi tables transactions relations upsert zod console_documents
-  console_shop console_warnings console_lint unknown_options operators random_models model_rules
-  model_digits zod_compile zod_oldest zod_versions document_locks py_sdk_python_document_locks
+  py_sdk_python_options py_sdk_random_model_writes py_sdk_model_chosen_fields py_sdk_filters py_sdk_cases py_sdk_values
+  py_sdk_schemas py_sdk_transactions py_sdk_models py_sdk_model_tables py_sdk_model_joins py_sdk_model_upsert
+  py_sdk_reports answers openapi tables transactions relations upsert zod console_documents console_lint unknown_options
+  operators random_models model_rules model_digits zod_compile zod_versions document_locks py_sdk_python_document_locks
   py_sdk_related_changes py_sdk_computed_patches)
 
 # coracle_suite(NAME [MEDIUM] [OLD] [OBSERVED] COMMAND word...) makes the entry clients_NAME, which runs in

@@ -3,15 +3,15 @@
 # shell, flake8 for Python. The files that came before them are named in older_files.txt; one that is moved or split is
 # renamed there.
 #
-#     test/lint/run.sh BUILD [STATES]
+#     test/lint/run.sh BUILD [quick]
 #
-# BUILD is a build folder with compile_commands.json. STATES limits how many states of each function clang's analyzer
-# explores, which is nearly all of the time. The default is the analyzer's own.
+# BUILD is a build folder with compile_commands.json. clang-tidy takes nearly all of the time. With `quick`, it skips
+# each source that is unchanged since the last release, if its own header is too. Its analyzer then also explores fewer
+# states of each function.
 #
 # Prints what is wrong and ends with 1, or says how many files it has read.
 set -euo pipefail
 build=$(cd "$1" && pwd)
-states=${2:-225000}
 here=$(cd "$(dirname "$0")" && pwd)
 cd "$here/../.."
 
@@ -27,11 +27,20 @@ mapfile -t shell < <(newer '*.sh' .ci)
 mapfile -t python < <(newer '*.py')
 status=0
 
+tidied=("${c[@]}")
+states=225000 # the analyzer's default
+if [ "${2:-}" = quick ]; then
+  release=$(test/cluster/upgrade/commit_of.sh last)
+  changed=$(git diff --name-only "$release" -- '*.[ch]' && git ls-files --others --exclude-standard -- '*.[ch]')
+  mapfile -t tidied < <(printf '%s\n' "${c[@]}" | grep -xFf <(printf '%s\n' "$changed" | sed 's/\.h$/.c/'))
+  states=2500
+fi
+
 # Headers are read where a source includes them; the newer ones are told by their names.
-if [ ${#c[@]} -gt 0 ]; then
+if [ ${#tidied[@]} -gt 0 ]; then
   filter=$(printf '%s|' "${headers[@]}")
   # Sources of other builds, such as the examples for the library, have no command in this one.
-  for file in "${c[@]}"; do
+  for file in "${tidied[@]}"; do
     if grep -qF "/$file\"" "$build/compile_commands.json"; then echo "$file"; fi
   done | while read -r file; do
     # The analyzer does not know that cmocka's assertions do not return.
@@ -58,6 +67,7 @@ mypy --strict --no-error-summary --cache-dir="$build/joined/mypy" \
   "$build/joined/coracle.py" test/clients/sdk/typed.py || status=1
 
 if [ $status = 0 ]; then
-  echo "lint: nothing found (C sources: ${#c[@]}, headers: ${#headers[@]}, shell: ${#shell[@]}, Python: ${#python[@]})"
+  echo "lint: nothing found (C sources: ${#c[@]}, by clang-tidy: ${#tidied[@]}, headers: ${#headers[@]}," \
+    "shell: ${#shell[@]}, Python: ${#python[@]})"
 fi
 exit $status

@@ -75,7 +75,7 @@ def steps_of(build: Path) -> list[Command | Suite]:
         Suite("static", release, ("quick",), "cluster", jobs=3 * jobs,
               build=["ln", "-sf", "../release/coracle-linearize", f"{static}/"],
               launcher=["env", f"CORACLE_TESTED={static}/coracle", *only_installed]),
-        Suite("asan", build / "asan", ("medium",), "unit", build=make(build, "build-asan"), jobs=jobs),
+        Suite("asan", build / "asan", ("quick", "medium"), "unit", build=make(build, "build-asan"), jobs=jobs),
         # ThreadSanitizer ends at once where the kernel spreads addresses wider than it knows.
         Suite("tsan", build / "tsan", ("quick", "medium", "long"), "threads", build=make(build, "build-tsan"),
               launcher=["setarch", "-R", *only_installed], jobs=3 * jobs),

@@ -13,6 +13,8 @@ sys.path.append(str(ROOT / "test"))
 
 import check  # noqa: E402
 
+pytestmark = pytest.mark.long
+
 BUILD = Path(os.environ["BUILD"]).resolve()
 PROCESSES = ["coracle", "coracle-linearize"]
 

@@ -15,6 +15,8 @@ import soak_jobs
 from release_check import ROOT, long_runs
 from steps import list_tests
 
+pytestmark = pytest.mark.long
+
 BUILD = Path(os.environ["BUILD"]).resolve()
 
 # ---- The project's jobs ----

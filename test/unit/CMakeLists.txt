@@ -16,7 +16,6 @@
 # `ctest --test-dir BUILD -L unit`.
 
 add_custom_target(unit_tests) # builds them all
-add_custom_target(quick_unit_tests)
 
 # These groups take about a processor second or more each, so `make test` leaves them out.
 set(medium_groups base_slab connections_accounts disk_disk disk_frame disk_log_crash disk_snapshot_file
@@ -24,13 +23,13 @@ set(medium_groups base_slab connections_accounts disk_disk disk_frame disk_log_c
   node_activity node_capacity node_claims node_cluster node_forward node_import node_indexes node_peers node_random
   node_key_limit
   node_reads node_ready node_silence node_size node_standby node_work query_advice query_columns query_groups
-  query_planner query_random_advice query_random_filters raft_random reads_overlay replica_defragment schema_field_types
+  query_planner query_random_advice query_random_filters raft_random reads_overlay schema_field_types
   query_sorted_ahead relation_random_reports relation_report_growth
-  search_giving_way store_drop store_field_index store_index_build store_index_sweep store_keys store_partial
+  search_giving_way store_drop store_field_index store_index_build store_index_sweep store_partial
   store_record_tree tls_connection writes_checks writes_model)
 
-# These take ten processor seconds or more, so only the release check runs them.
-set(long_groups query_random_groups query_random_lists query_random_searches)
+# These take about ten processor seconds or more, so only the release check runs them.
+set(long_groups query_random_groups query_random_lists query_random_searches replica_defragment store_keys)
 
 # The tests' own code compiles in half the time this way. The preset "debug" has all that a debugger needs.
 add_compile_options("$<$<CONFIG:RelWithDebInfo>:-O1;-g1>")
@@ -109,7 +108,6 @@ function(coracle_unit)
       coracle_test(NAME ${name} LABEL unit MEDIUM COMMAND ${program} ${group})
     else()
       coracle_test(NAME ${name} LABEL unit COMMAND ${quick_program} ${group})
-      add_dependencies(quick_unit_tests ${quick_program})
     endif()
     # The release check learns from this that the file concerns no other test.
     set_tests_properties(${name} PROPERTIES REQUIRED_FILES ${folder}/test_${group}.c)

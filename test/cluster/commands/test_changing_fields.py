@@ -21,6 +21,8 @@ from node import Node
 from process import BINARY, begin, clean_environment, wait_state
 from related import Database, command
 
+pytestmark = pytest.mark.long
+
 KEPT = ("--where", "keep:eq=true")
 
 

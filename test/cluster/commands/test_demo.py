@@ -22,6 +22,8 @@ import pytest
 from client import wait_until
 from process import BINARY, clean_environment, die_with_parent, wait_state
 
+pytestmark = pytest.mark.long
+
 END_S = 120  # for a demo to end: its own deadlines are far below
 LINES_MAX = 90  # of a demo with three nodes, from its start to its last line after Ctrl-C
 GOES_ON = "See the cluster in a browser: "  # the last line of the tour
@@ -326,7 +328,6 @@ def test_a_second_signal_does_not_wait_for_a_slow_node(start_demo):
     demo.assert_nothing_left()
 
 
-@pytest.mark.long
 def test_a_node_that_hangs_is_named(start_demo):
     demo = start_demo(CORACLE_DEADLINE_FACTOR="2").wait_for(GOES_ON)
     freeze_a_node(demo)

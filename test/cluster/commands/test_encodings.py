@@ -9,6 +9,8 @@ from pathlib import Path
 import process
 import pytest
 
+pytestmark = pytest.mark.long
+
 LISTS = json.loads((Path(__file__).parents[2] / "csv" / "names.json").read_text(encoding="utf-8"))
 COLLECTIONS = (f"names{i}" for i in itertools.count())
 TYPES = {"csv": "text/csv", "json": "application/x-ndjson", "ndjson": "application/x-ndjson"}

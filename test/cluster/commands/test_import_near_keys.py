@@ -18,6 +18,8 @@ from commands.test_bulk_commands import paste_undo
 from commands.test_import_by import Keyed, relay, server, table
 from commands.test_import_into_tables import DATE, INTEGER, SERIAL, TEXT, as_json
 
+pytestmark = pytest.mark.long
+
 __all__ = ["server", "table"]
 in_both_kinds = pytest.mark.parametrize("is_table", [True, False], ids=["table", "no schema"])
 
@@ -206,7 +208,6 @@ def test_a_file_with_both_keys(table: Keyed, is_table: bool, stored: list[str]) 
     assert prices(table) == {'"1"': 1, '"01"': 2} and "warning" not in done.stderr
 
 
-@pytest.mark.long
 def test_keys_in_later_batches_and_pages(table: Keyed) -> None:
     """Goal: a stored key belongs to its row at the end of a pipe, and one on the last page is still near."""
     many = [f"k{number}" for number in range(10_500)]

@@ -12,6 +12,8 @@ from lines import collection_path
 from recovery.test_undo_number import catch_up, number_of, undo
 from transactions.test_keyed_changes import FORWARD, NDJSON, interrupt, key, ndjson, stored, summary_of
 
+pytestmark = pytest.mark.long
+
 __all__ = ["server"]
 CREATED, UPDATED, DEFAULT = (TIME | {"x-timestamp": kind} for kind in ("created", "updated", "default"))
 EARLIER = "2020-01-01T00:00:00.000Z"

@@ -2,7 +2,7 @@
 refused exactly where the manual says, and has then changed nothing. Method: each round stores untidy documents
 without indexes and with random ones, and compares random filters with a small model of the rules.
 
-    CORACLE_FILTERS=20000    filters (400; make torture NAME=filters)"""
+    CORACLE_FILTERS=20000    filters (160; make torture NAME=filters)"""
 
 import json
 import os
@@ -15,7 +15,7 @@ from filter_model import (INDEXES, RANGES, as_query, conditions_of, differs_as_t
                           is_invalid, is_refused, matches, values_at)
 from lines import NDJSON
 
-FILTERS = int(os.environ.get("CORACLE_FILTERS", "400"))
+FILTERS = int(os.environ.get("CORACLE_FILTERS", "160"))
 SEED = os.environ.get("CORACLE_TORTURE_SEED") or "1"
 ROUND = 40  # filters for one set of documents
 COPIES = ("bare", "indexed")

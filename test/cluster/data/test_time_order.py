@@ -15,6 +15,8 @@ from lines import NDJSON
 from time_model import (MISSING, OTHER_ZONES, VARIETIES, draw_form, draw_time, draw_values, extreme_of, in_utc,
                         sort_documents, value_key)
 
+pytestmark = pytest.mark.long
+
 SEED = os.environ.get("CORACLE_TORTURE_SEED") or "1"
 COLLECTIONS = "/v1/collections/"
 EVENTS_N, OWNERS_N = 600, 150

@@ -23,6 +23,8 @@ from shop import declarations_of, declare_table
 from shop_mistakes import is_short, printed_undos
 from storage.test_scrub import metric
 
+pytestmark = pytest.mark.long
+
 VIEW = [{"op": "increment", "path": "/views", "value": 1, "from": 0}]
 ORDER = {
     "id": {"type": "integer", "x-serial": True},

@@ -22,6 +22,8 @@ from related import Database, command, documents_of
 from shop import declare_table
 from terminal import Terminal
 
+pytestmark = pytest.mark.long
+
 FIRST, LAST = map(int, os.environ.get("CORACLE_SUM_SEEDS", "1..2").split(".."))
 ALL = "items?id:exists=true&limit=all"
 PAID = {"status": "paid"}

@@ -22,6 +22,8 @@ from recovery.test_history_command import history
 from related import Database, command, documents_of
 from shop import ID, declarations_of
 
+pytestmark = pytest.mark.long
+
 NUMBER, TEXT = {"type": "integer", "default": 0}, {"type": ["string", "null"]}
 TIME = {"type": "string", "format": "date-time"}
 EXACT, MOMENT = TIME | {"x-digits": 6}, "2026-03-01T09:00:00.123456Z"
