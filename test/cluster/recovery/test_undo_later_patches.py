@@ -248,6 +248,21 @@ def test_a_patch_that_was_undone_keeps_no_field(node: Node) -> None:
     assert listed(node, first) == {} and values(node, "status") == {"a": "sent"}
 
 
+def test_an_undo_that_was_undone_keeps_no_field(node: Node) -> None:
+    """The increments keep both undos from cancelling out as a whole."""
+    write(node, "PUT", "items/a", {"status": "sent", "n": 0})
+    mistake = write(node, "PATCH", "items/a", [*plus(1000), {"op": "add", "path": "/status", "value": "paid"}])
+    write(node, "PATCH", "items/a", plus(1))
+    assert listed(node, mistake, SUBTRACT) == {}
+    first_undo = last_number(node)
+    write(node, "PATCH", "items/a", plus(1))
+    assert listed(node, first_undo, SUBTRACT) == {}
+    assert (values(node, "status"), values(node, "n")) == ({"a": "paid"}, {"a": 1002})
+
+    assert listed(node, mistake, SUBTRACT) == {}
+    assert (values(node, "status"), values(node, "n")) == ({"a": "sent"}, {"a": 2})
+
+
 def test_notes_follow_a_rename(node: Node) -> None:
     number = {"type": "integer"}
     declare_table(node, "items", {"id": {"type": "string"}, "p": number, "n": number})

@@ -423,7 +423,9 @@ static struct slice choose_after_write(void *argument, const struct field_versio
     return fields_are_equal(slice_of_bytes(&write->sum), field->new) ? field->new
                                                                      : slice_of_bytes(&write->sum);
   if (!is_changed) {
-    const bool may_be_meant = use != FIELD_UNNAMED && !write->step->intent.is_taken_back;
+    /* An undo repeats no value. If its field seems unchanged, it has cancelled the write that changed it. */
+    const bool may_be_meant =
+        use != FIELD_UNNAMED && !write->step->intent.is_taken_back && !is_by_undo(write->step->author);
     if (may_be_meant) later_fields_add(&document->later, field->pointer)->is_repeated = true;
     return field->wanted;
   }
