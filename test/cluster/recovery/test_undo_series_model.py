@@ -3,7 +3,8 @@ means that all are right. Method: random requests set fields, count, append, tra
 them may be taken back, also an undo, and also twice. The model keeps the operations and not their results. A document
 is right if it is what the operations give that no undo has taken back. The values are few, so they often return.
 
-A write that gives a field the value that it has is no operation, but `undo` may keep and list its document.
+A write that gives a field the value that it has is no operation, but `undo` may keep and list its document. So it may
+with a document that the mistake has created, once another undo has subtracted from it (docs/reference/history.md).
 
 CORACLE_SERIES_SEEDS chooses the seeds, such as 1..500."""
 
@@ -36,6 +37,7 @@ class Request:
     is_drop: bool = False
     target: "Request" = None  # of an undo
     taken: set = field(default_factory=set)  # the pairs (id, field) that an undo has taken back
+    subtracted: set = field(default_factory=set)  # the ids from which an undo has subtracted
 
 
 def taken_back(requests):
@@ -174,6 +176,8 @@ class Story:
     def may_stay(self, target, name):
         """Returns false if the target is an ordinary request, and all later ones of the document are undone."""
         void, later = taken_back(self.requests), self.requests[self.requests.index(target) + 1:]
+        if (name, WHOLE) in target.operations and any(name in request.subtracted for request in later):
+            return True
         for request in later:
             keys = {key for key in request.operations if key[0] == name or request.is_drop}
             if not request.target and (keys - void[request] or (name in request.written and not keys)):
@@ -193,7 +197,8 @@ class Story:
         right = {name: outcomes([*self.requests, complete], name) for name in names}
         assert all(self.may_stay(target, entry["id"]) for entry in report["later_writes"]), report
 
-        request = Request(target=target, is_atomic=target.is_atomic)
+        subtracted = {entry["id"] for entry in report["subtractions"]}
+        request = Request(target=target, is_atomic=target.is_atomic, subtracted=subtracted)
         self.record(request, f"undo of {target.revision}, which lists {sorted(listed)}")
         assert request.written <= names and not (target.is_atomic and listed and request.written)
         for name in names - listed:
