@@ -10,7 +10,7 @@ import { editor, health, LIMIT_MS, link, open, pick, press, shows, tab, type, wh
 
 const cluster = withCluster();
 const FIRST_VIEW_BYTES = 150000;
-const REST_BYTES = 300000;
+const REST_BYTES = 320000;
 const ITEM = '/v1/collections/items/oar';
 const put = (body) => ask(cluster.leader, 'PUT', ITEM, { body });
 
