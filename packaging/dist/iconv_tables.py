@@ -10,7 +10,7 @@ from pathlib import Path
 # The names of each encoding, without punctuation; glibc knows the first.
 ENCODINGS = [
     "cp874 windows874", "cp852 ibm852", "macintosh mac macroman", "cp932 windows31j ms932",
-    "gbk cp936", "big5 cp950 bigfive", "euckr",
+    "gbk cp936", "big5 cp950 bigfive",
 ]  # fmt: skip
 INVALID, LEAD = 0xFFFF, 0xFFFE
 

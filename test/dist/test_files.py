@@ -82,14 +82,16 @@ def test_encodings(unpack, own, encoding, tmp_path_factory):
         return subprocess.run(command, input=text, stdout=subprocess.PIPE, check=False).stdout
 
     # Of the Hebrew block only the letters: glibc joins them with points that follow. The editions of GB 18030
-    # disagree about U+1E3F.
+    # disagree about U+1E3F. U+0A00 is no character, and the program takes it for a line break with swapped bytes.
     codes = [*range(0xA1, 0x590), *range(0x5D0, 0x1E3F), *range(0x1E40, 0x9FA6), *range(0xAC00, 0xD7A4)]
-    file = convert(("letter\n" + "".join(f"x{chr(code)}x\n" for code in codes)).encode(), "utf-8", encoding)
+    codes.remove(0xA00)
+    meant = "cp949" if encoding == "euc-kr" else encoding  # as in Windows and in browsers
+    file = convert(("letter\n" + "".join(f"x{chr(code)}x\n" for code in codes)).encode(), "utf-8", meant)
     if encoding == "euc-jp":  # musl rejects the rare letters that take three bytes
         file = re.sub(rb"\x8f..", b"", file)
     done = subprocess.run([program, "csv", "-", f"--encoding={encoding}", "--separator=tab"], input=file,
                           stdout=subprocess.PIPE, check=True)  # fmt: skip
     cells = [cell for line in done.stdout.splitlines() for cell in json.loads(line).values()]
-    expected = convert(file, encoding, "utf-8").decode().split("\n")[1:-1]
+    expected = convert(file, meant, "utf-8").decode().split("\n")[1:-1]
     assert [pair for pair in zip(cells, expected) if pair[0] != pair[1]] == []
     assert len(cells) == len(expected) and len(set(cells)) > 40
