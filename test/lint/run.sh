@@ -32,8 +32,9 @@ states=225000 # the analyzer's default
 if [ "${2:-}" = quick ]; then
   release=$(test/cluster/upgrade/commit_of.sh last)
   changed=$(git diff --name-only "$release" -- '*.[ch]' && git ls-files --others --exclude-standard -- '*.[ch]')
-  mapfile -t tidied < <(printf '%s\n' "${c[@]}" | grep -xFf <(printf '%s\n' "$changed" | sed 's/\.h$/.c/'))
-  states=2500
+  sources=$(printf '%s\n' "$changed" | sed 's/\.h$/.c/') # a changed header stands for its source
+  mapfile -t tidied < <(printf '%s\n' "${c[@]}" | grep -xF "$sources")
+  states=2500 # the analyzer then takes about a quarter of clang-tidy's time
 fi
 
 # Headers are read where a source includes them; the newer ones are told by their names.

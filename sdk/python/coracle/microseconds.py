@@ -131,9 +131,11 @@ class _TimeTarget:
             return _run(kinds.load_microseconds(self.db, name))
         if self.doubts is None:
             raise _UnknownDigits(name)
-        if not paths:
-            self.doubts.add(name)
-        return paths or set()  # A schema may no longer be hidden.
+        if paths:
+            return paths
+        # The commit asks again. An outdated _HIDDEN_PATHS must not raise before that, so this is a new set.
+        self.doubts.add(name)
+        return set()
 
     async def load(self) -> None:
         """Learns the answer beforehand, for a call that cannot begin again."""
@@ -152,9 +154,10 @@ def _target_paths(time: datetime) -> set[_TimePath]:
     """Raises if the time might lose digits that its table keeps."""
     if not (target := _time_target.get()):
         return set()
-    if target.paths() is _HIDDEN_PATHS and time.microsecond % 1000:
+    paths = target.paths()
+    if paths is _HIDDEN_PATHS and time.microsecond % 1000:
         raise _hidden_schema_error(_name_of_target(target.collection))
-    return target.paths()
+    return paths
 
 
 def _for_related(collection: object, encode: Callable[[], _R]) -> _R:

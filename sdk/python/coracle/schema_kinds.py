@@ -130,9 +130,10 @@ class _SchemaKinds:
         """Learns it from a read, unless a proxy hides that too. Returns whether it may be a table."""
         read = {"path": f"{quote(collection, '')}/0", "fields": "id"}
         reply = await _read_unless_hidden(db, collection, "POST", "/v1/reads", {"reads": [read]})
-        self.note_tables(reply.get("tables", ()) if reply else ())
+        tables = reply.get("tables", ()) if reply else ()
+        self.note_tables(tables)
         self._asked.add(collection)
-        return reply is None or collection in reply.get("tables", ())
+        return reply is None or collection in tables
 
     def expire(self) -> None:
         """Makes the next transaction ask again."""

@@ -372,8 +372,8 @@ struct element_evaluator {
 static void begin_filter(struct evaluator *, const struct filter *);
 static enum evaluation evaluate_filter(struct evaluator *, size_t *budget);
 
-/* A period stays, since the other documents may show it to be harmless. This one may then match without the
- * help of any other ambiguity. */
+/* Keeps the latest ambiguity, but never replaces that of a period. A search of the collection may show the
+ * period to be harmless, and the document may then match without the help of any other ambiguity. */
 static void note_ambiguity(struct evaluator *e, struct found_ambiguity found) {
   if (e->ambiguity.condition == NULL || e->ambiguity.kind != AMBIGUITY_PERIOD) e->ambiguity = found;
 }

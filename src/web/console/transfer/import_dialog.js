@@ -220,9 +220,10 @@ export class ImportDialog {
     const { text } = await askList(this.collection, query, { signal, isQuiet: true });
     if (JSON.parse(text).length === 0) return;
 
+    const newCount = Object.keys(newRows).length; // the array has gaps for the rows with an id or a key
     const question =
-      `The collection already has documents, and this would add ${documents(Object.keys(newRows).length)} without an ` +
-      'id. If you have imported this file before, its rows will be there twice. ';
+      `The collection already has documents, and this would add ${documents(newCount)} without an id. ` +
+      'If you have imported this file before, its rows will be there twice. ';
     signal.throwIfAborted();
     await new Promise((resolve, reject) => {
       signal.addEventListener('abort', reject);

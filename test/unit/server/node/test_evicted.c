@@ -104,7 +104,9 @@ static uint64_t snapshot_index(struct world *w, int node) {
 /* The damaged entry trails the last snapshot, whose image a shortage of memory has dropped. So the log seems
  * to have all that the follower needs. */
 TEST(it_is_also_tried_again_if_an_older_snapshot_covers_the_damage) {
+  /* The large document fills the log so far that the small ones cause a snapshot, and all trail it. */
   enum { COMPACT_BYTES = 64 * 1024, LARGE_BYTES = 60 * 1024 };
+  enum { SHORT_OF_MEMORY = 4, ENOUGH_MEMORY = 32 }; /* see world_limit_memory() */
   struct world *w = world_new_formed(&(struct world_options){.seed = 1,
                                                              .nodes = 3,
                                                              .durable = true,
@@ -125,9 +127,9 @@ TEST(it_is_also_tried_again_if_an_older_snapshot_covers_the_damage) {
   assert_true(status_of(w, leader).first_index <= needed_index);
 
   assert_answer(w, leader, "DELETE", "/v1/collections/c/d60", NULL, 204, NULL);
-  world_limit_memory(w, leader, 4);
+  world_limit_memory(w, leader, SHORT_OF_MEMORY);
   world_run(w, 2 * HEARTBEAT_MS);
-  world_limit_memory(w, leader, 32);
+  world_limit_memory(w, leader, ENOUGH_MEMORY);
   catch_up_over_damage(w, away, true);
 }
 
